@@ -52,34 +52,40 @@ dist_net_error_t TransmitHalf::check(const dist_net_outgoing_t& message) const {
   return DIST_NET_SUCCESS;
 }
 
-// Without a word of the dataplane's, the quota. It is a share of what receivers without room leave
-// of the arena: whatever is under way may come back and wait, too.
-std::uint32_t TransmitHalf::bytes_worth(std::uint16_t node) const {
-  const std::uint32_t shown = control_.worth[node].load(std::memory_order_relaxed);
-  std::uint32_t quota = quota_.quota().bytes;
+// The quota does not count messages that wait for receivers without room.
+//
+// A node's limit is the quota's percentage of what all other messages leave of the units and the
+// arena. So stalled nodes and receivers always leave room for the rest, and a node that is alone
+// has its whole quota. A broadcast's own unit counts among the others.
+TransmitHalf::Share TransmitHalf::share_of(std::uint16_t node) const {
+  host::Quota used = quota_.used(node);
   if (control_.verdict.lines.load(std::memory_order_relaxed) != 0) [[unlikely]] {
-    // A broadcast waits in a line for each node, but has one block.
-    const std::uint64_t waiting = std::min<std::uint64_t>(
-        control_.waiting[0].bytes.load(std::memory_order_relaxed), block_bytes_);
-    quota -= static_cast<std::uint32_t>(std::min<std::uint64_t>(waiting, arena_bytes_) * quota /
-                                        arena_bytes_);
+    const auto& waiting = control_.waiting[node];
+    used.messages -= std::min(used.messages, waiting.messages.load(std::memory_order_relaxed));
+    used.bytes -= std::min(used.bytes, waiting.bytes.load(std::memory_order_relaxed));
   }
-  return shown == 0 ? quota : std::min(shown, quota);
+  const host::Quota& quota = quota_.quota();
+  const auto percentage_of = [&quota](std::uint64_t others) {
+    return static_cast<std::uint32_t>(others * quota.messages / kTransmitUnits);
+  };
+  // A batch's block may be smaller than the quota that it takes.
+  const std::uint32_t other_bytes = block_bytes_ - std::min(block_bytes_, used.bytes);
+  return {.used = used,
+          .limit = {std::max(1U, quota.messages - percentage_of(units_ - used.messages)),
+                    quota.bytes - percentage_of(other_bytes)}};
 }
 
-// But for what waits there for receivers without room. Likewise, the quota of messages is a share
-// of what all such receivers leave: the difference counts as used.
-host::Quota TransmitHalf::used_toward(std::uint16_t node) const {
-  host::Quota used = quota_.used(node);
-  if (control_.verdict.lines.load(std::memory_order_relaxed) == 0) [[likely]]
-    return used;
-  const auto& waiting = control_.waiting[node];
-  used.messages -= std::min(used.messages, waiting.messages.load(std::memory_order_relaxed));
-  used.bytes -= std::min(used.bytes, waiting.bytes.load(std::memory_order_relaxed));
-  const std::uint32_t quota = quota_.quota().messages;
-  const std::uint32_t all = control_.waiting[0].messages.load(std::memory_order_relaxed);
-  used.messages = std::min(quota, used.messages + all * quota / host::kTransmitUnits);
-  return used;
+// The dataplane may advise fewer bytes than the limit.
+std::uint32_t TransmitHalf::bytes_worth(std::uint16_t node, const Share& share) const {
+  const std::uint32_t shown = control_.worth[node].load(std::memory_order_relaxed);
+  return shown == 0 ? share.limit.bytes : std::min(shown, share.limit.bytes);
+}
+
+host::Quota TransmitHalf::room_toward(std::uint16_t node) const {
+  const Share share = share_of(node);
+  const std::uint32_t worth = bytes_worth(node, share);
+  return {share.limit.messages - std::min(share.limit.messages, share.used.messages),
+          worth - std::min(worth, share.used.bytes)};
 }
 
 // Whether its receiver has no room, and enough waits for it.
@@ -113,19 +119,20 @@ bool TransmitHalf::may_send(std::uint32_t node, const dist_net_outgoing_t& messa
   const auto at = static_cast<std::uint16_t>(node);
   const std::uint32_t block =
       host::BlockAllocator::block_bytes(static_cast<std::uint32_t>(message.size));
-  const host::Quota used = used_toward(at);
-  const bool by_count = used.messages >= quota_.quota().messages;
-  if (!by_count && used.bytes + block <= quota_.quota().bytes) {
-    const std::uint32_t worth = bytes_worth(at);
-    if (used.bytes == 0 || used.bytes + block <= worth) return true;
-    refusal.reason = DIST_NET_REASON_DELAY;
-    refusal.used = used.bytes;
-    refusal.limit = worth;
+  const Share share = share_of(at);
+  const auto& [used, limit] = share;
+  if (used.messages >= limit.messages) {
+    refusal.reason = DIST_NET_REASON_QUOTA_MESSAGES;
+    refusal.used = used.messages;
+    refusal.limit = limit.messages;
     return false;
   }
-  refusal.reason = by_count ? DIST_NET_REASON_QUOTA_MESSAGES : DIST_NET_REASON_QUOTA_BYTES;
-  refusal.used = by_count ? used.messages : used.bytes;
-  refusal.limit = by_count ? quota_.quota().messages : quota_.quota().bytes;
+  const std::uint32_t worth = bytes_worth(at, share);
+  if (used.bytes == 0 || used.bytes + block <= worth) return true;
+  const bool is_over_limit = used.bytes + block > limit.bytes;
+  refusal.reason = is_over_limit ? DIST_NET_REASON_QUOTA_BYTES : DIST_NET_REASON_DELAY;
+  refusal.used = used.bytes;
+  refusal.limit = is_over_limit ? limit.bytes : worth;
   return false;
 }
 

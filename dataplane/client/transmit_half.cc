@@ -86,10 +86,9 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
     return 0;
   }
   const auto node = static_cast<std::uint16_t>(kind.node);
-  const host::Quota used = used_toward(node);
-  const std::uint32_t worth = bytes_worth(node), room = worth - std::min(worth, used.bytes);
-  const std::uint32_t limit = std::min(
-      {count, host::kBatchMax, kTransmitUnits - units_, quota_.quota().messages - used.messages});
+  const host::Quota room = room_toward(node);
+  const std::uint32_t limit =
+      std::min({count, host::kBatchMax, kTransmitUnits - units_, room.messages});
   const std::uint32_t length_max = std::min(host::kBatchLengthMax, message_bytes_max_);
   std::uint32_t batch = 0, bytes = host::kBatchMax, charged = 0;
   for (; batch < limit; ++batch) {
@@ -97,7 +96,7 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
     if (!kind.is_of(message) || message.size > length_max || message.payload == nullptr) break;
     const auto length = static_cast<std::uint32_t>(message.size);
     const std::uint32_t charge = BlockAllocator::block_bytes(length);
-    if (bytes + length > kBatchBytesMax || charged + charge > room) break;
+    if (bytes + length > kBatchBytesMax || charged + charge > room.bytes) break;
     bytes += length;
     charged += charge;
   }
@@ -143,7 +142,7 @@ std::uint32_t TransmitHalf::run_room(const dist_net_outgoing_t& first) const {
           ? kRun
           : kOutcomesMax - outcomes_owed_ - (outcome_tail_ - outcome_head_);
   return std::min({kRun, host::kTransmitRing - (tail_ - head_seen_), kTransmitUnits - units_,
-                   quota_.quota().messages - used_toward(node).messages, outcomes});
+                   room_toward(node).messages, outcomes});
 }
 
 // Sends the messages at the front that differ in payload and token only, as far as there is room
@@ -231,7 +230,6 @@ std::uint32_t TransmitHalf::place_run(const dist_net_outgoing_t* messages, std::
                                       bool asks_for_lines, std::span<std::uint32_t> blocks) {
   const Kind kind{messages[0]};
   const auto node = static_cast<std::uint16_t>(kind.node);
-  const std::uint32_t worth = bytes_worth(node);
   std::uint32_t placed = 0;
   while (placed < limit && messages[placed].size <= message_bytes_max_) {
     // Blocks of one size at a time.
@@ -240,7 +238,7 @@ std::uint32_t TransmitHalf::place_run(const dist_net_outgoing_t* messages, std::
     const std::uint32_t block_bytes = lengths.most;
     const std::uint32_t order = BlockAllocator::order_of(length);
     lengths.most = std::min(lengths.most, message_bytes_max_);
-    const std::uint32_t room = (worth - std::min(worth, used_toward(node).bytes)) / block_bytes;
+    const std::uint32_t room = room_toward(node).bytes / block_bytes;
     const std::uint32_t most = std::min(limit - placed, room);
     const dist_net_outgoing_t* const first = messages + placed;
     std::uint32_t alike = 0;
@@ -370,8 +368,7 @@ std::uint32_t TransmitHalf::commit_run(std::span<dist_net_claim_t> claims,
   if (block_bytes == 0) return 0;
   const std::uint32_t order = BlockAllocator::order_of(block_bytes);
   const std::uint32_t length_max = std::min(block_bytes, message_bytes_max_);
-  const std::uint32_t worth = bytes_worth(node);
-  const std::uint32_t room = (worth - std::min(worth, used_toward(node).bytes)) / block_bytes;
+  const std::uint32_t room = room_toward(node).bytes / block_bytes;
   std::array<std::uint32_t, kRun> blocks;
   std::uint32_t count = 0, charged = 0;
   for (const dist_net_claim_t& claim :

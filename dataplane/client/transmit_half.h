@@ -128,8 +128,12 @@ class TransmitHalf {
   dist_net_error_t find_route(const dist_net_outgoing_t& message, Route& route);
   dist_net_error_t find_service(const dist_net_outgoing_t& message, Route& route);
   dist_net_error_t check_room(const dist_net_outgoing_t& message, std::uint32_t units);
-  std::uint32_t bytes_worth(std::uint16_t node) const;
-  host::Quota used_toward(std::uint16_t node) const;
+  struct Share {  // of one node, in the units and the arena
+    host::Quota used, limit;
+  };
+  Share share_of(std::uint16_t node) const;
+  std::uint32_t bytes_worth(std::uint16_t node, const Share& share) const;
+  host::Quota room_toward(std::uint16_t node) const;
   bool is_full(std::uint32_t node, std::uint32_t type) const;
   bool may_send(std::uint32_t node, const dist_net_outgoing_t& message,
                 dist_net_error_details_t& refusal) const;

@@ -192,6 +192,59 @@ TEST(Client, APeerThatDoesNotAnswerFillsItsQuotaAndNothingElse) {
   EXPECT_TRUE(eventually([&] { return client.send(2, 1, payload) == DIST_NET_SUCCESS; }));
 }
 
+// Nodes 2 and 3 give no outcomes, and node 4 does.
+struct StalledPeers : testing::Test {
+  void SetUp() override { node.node.peer(2).answers = node.node.peer(3).answers = false; }
+  // Returns how many messages were accepted before a limit other than the ring's was reached.
+  std::uint32_t fill(raft_node_id_t to, std::size_t size, std::uint32_t burst) {
+    const std::string payload(size, 'q');
+    std::vector<dist_net_outgoing_t> messages(burst, {to, 1, 4, 0, 0, payload.data(), size, 0});
+    std::uint32_t accepted = 0;
+    EXPECT_TRUE(eventually([&] {
+      const std::uint32_t sent = dist_net_send(client, messages.data(), burst);
+      accepted += sent;
+      return sent < burst && dist_net_error_details().reason != DIST_NET_REASON_RING;
+    }));
+    return accepted;
+  }
+  void expect_full(raft_node_id_t to, dist_net_reason_t reason, std::uint64_t limit) {
+    EXPECT_EQ(dist_net_error_details().node, to);
+    EXPECT_EQ(dist_net_error_details().reason, reason);
+    EXPECT_EQ(dist_net_error_details().limit, limit);
+  }
+  void TearDown() override { node.stop(); }
+
+  NodeThread node{{NodeId{2}, NodeId{3}, NodeId{4}},
+                  [](HostServerConfig& config) { config.limits = {}; }};
+  Client client{node.socket};
+};
+
+TEST_F(StalledPeers, LeaveSlotsForAHealthyOne) {
+  EXPECT_EQ(fill(2, 64, 100), 2'048U);
+  EXPECT_EQ(fill(3, 64, 100), 1'024U);
+  expect_full(3, DIST_NET_REASON_QUOTA_MESSAGES, 1'024);
+  node.node.peer(4).answers = false;
+  EXPECT_EQ(fill(4, 300, 100), 512U);
+}
+
+TEST_F(StalledPeers, LeaveArenaForAHealthyOne) {
+  EXPECT_EQ(fill(2, 32'768, 1), 128U);
+  EXPECT_EQ(fill(3, 32'768, 100), 64U);
+  expect_full(3, DIST_NET_REASON_QUOTA_BYTES, std::uint64_t{64} * 32'768);
+  node.node.peer(4).answers = false;
+  EXPECT_EQ(fill(4, 32'768, 1), 32U);
+}
+
+TEST_F(StalledPeers, DoNotKeepBroadcastsFromAHealthyOne) {
+  for (std::uint32_t i = 0; i < kTransmitUnits; ++i) {
+    ASSERT_EQ(client.send(DIST_NET_BROADCAST, 1, "news", DIST_NET_WANT_OUTCOME), DIST_NET_SUCCESS)
+        << i << ": " << dist_net_last_error();
+    ASSERT_EQ(client.outcome().node, 4U);
+  }
+  EXPECT_EQ(dist_net_accepted_nodes(), 1U << 3);
+  EXPECT_EQ(dist_net_error_details().node, 2U);
+}
+
 TEST(Client, AFullQueueIsWouldBlockWithPeerPriorityAndReason) {
   NodeThread node;
   node.node.peer(2).answers = false;
