@@ -31,6 +31,9 @@ struct dist_net_context final : ringroad::client::Forkable {
   dist_net_error_t attach();
   // As attach(), after the old attachment was lost; binds again. Keeps outcomes and statistics.
   dist_net_error_t reconnect();
+  // Before the context is destroyed: stops receiving, and waits a bounded time for the outcomes of
+  // the messages in flight. The node drops those of a program that has detached.
+  void linger();
   bool is_attached() const { return connection_ != nullptr; }
   // Looks whether the dataplane is still there: a system call. Invariant: is_attached().
   bool check_alive();

@@ -1,5 +1,5 @@
 // How a context's threads wait: the one that receives, an event loop on its behalf, and any number
-// of others that have no room to send.
+// of others that have no room to send. Also the one that closes it.
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -32,6 +32,10 @@ constexpr Nanos kTryAgainAfter = ringroad::milliseconds(100);
 // An embedded node lends its loop only to a thread that polls often (loop/loop_loan.h). One that
 // yielded to the busy node after each look would never qualify, and the two would take turns.
 constexpr std::uint32_t kLooksBeforeYield = 32;
+
+// How long a context that closes waits for the next outcome, and for all of them (dist_net.h).
+constexpr Nanos kLingerForNext = ringroad::seconds(1);
+constexpr Nanos kLingerForAll = ringroad::seconds(5);
 
 // A caller's timeout, cut to 35 years so that sums with it do not overflow.
 Nanos patience_of(std::int64_t timeout_us) {
@@ -210,4 +214,32 @@ void dist_net_context::sleep_until_progress(const Progress& before, int interrup
   attachment.control().application_asleep.value.store(0, std::memory_order_relaxed);
   host::clear_bell(attachment.bell());
   check_alive();
+}
+
+// --- Closing ---
+
+// No other thread uses a context that closes, so this takes no lock for the transmit half.
+void dist_net_context::linger() {
+  if (connection_ == nullptr || is_lost_) return;
+  ringroad::client::TransmitHalf& transmit = *connection_->transmit;
+  transmit.drain();
+  if (transmit.units_in_use() == 0 || !check_alive()) return;
+  const Nanos end = monotonic_now() + kLingerForAll;
+  // The program reads no more, so nothing may be delivered to it or wait for it meanwhile.
+  {
+    const std::scoped_lock lock{channels_mutex_};
+    channels_.clear();
+  }
+  for (const Binding& binding : std::vector{bindings_}) {
+    if (unbind(binding.type, binding.mode) != DIST_NET_SUCCESS) return;
+  }
+  Nanos deadline = std::min(end, monotonic_now() + kLingerForNext);
+  while (!is_lost_) {
+    const Progress before = progress();
+    const Nanos now = monotonic_now();
+    if (transmit.drain()) deadline = std::min(end, now + kLingerForNext);
+    if (transmit.units_in_use() == 0 || now >= deadline) return;
+    if (embedded_ != nullptr) embedded_->release();
+    sleep_until_progress(before, -1, deadline - now);
+  }
 }

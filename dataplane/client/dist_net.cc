@@ -44,6 +44,14 @@ dist_net_context* or_default(dist_net_context_t* context) {
 
 dist_net_error_t last() { return dist_net_error_details().error; }
 
+void prepare_to_close(dist_net_context* context) {
+  if (context == nullptr) return;
+  (void)guarded([&] {
+    context->linger();
+    return DIST_NET_SUCCESS;
+  });
+}
+
 // Runs `call` with that context, or the default one. Returns why there is none.
 template <typename Call>
 dist_net_error_t with_context(dist_net_context_t* context, Call call) {
@@ -161,6 +169,7 @@ dist_net_error_t dist_net_stop(void) {
   Default& state = default_state();
   if (state.context == nullptr) return fail(DIST_NET_NOT_STARTED);
   state.registry.reset();
+  prepare_to_close(state.context.get());
   state.context.reset();
   return DIST_NET_SUCCESS;
 }
@@ -168,6 +177,7 @@ dist_net_error_t dist_net_stop(void) {
 void dist_net_shutdown(void) {
   Default& state = default_state();
   state.registry.reset();
+  prepare_to_close(state.context.get());
   state.context.reset();
   state.where = {};
   state.is_initialised = false;
@@ -194,7 +204,10 @@ dist_net_error_t dist_net_open(const dist_net_options_t* options, dist_net_conte
   });
 }
 
-void dist_net_close(dist_net_context_t* context) { delete context; }
+void dist_net_close(dist_net_context_t* context) {
+  prepare_to_close(context);
+  delete context;
+}
 
 dist_net_error_t dist_net_reconnect(dist_net_context_t* context) {
   return guarded([&] {

@@ -150,10 +150,10 @@ DIST_NET_API dist_net_error_t dist_net_init(raft_node_id_t local_node_id,
  * DIST_NET_DISCONNECTED, starts anew (without earlier bindings). */
 DIST_NET_API dist_net_error_t dist_net_start(const char* bind_address, uint16_t bind_port);
 
-/* Detaches the default context; dist_net_start() may follow. Reports no further outcomes. Payloads
- * of received messages are no longer valid. */
+/* Detaches the default context, and first waits as dist_net_close() does; dist_net_start() may
+ * follow. Reports no further outcomes. Payloads of received messages are no longer valid. */
 DIST_NET_API dist_net_error_t dist_net_stop(void);
-/* Detaches and forgets the arguments of dist_net_init(). */
+/* Detaches likewise, and forgets the arguments of dist_net_init(). */
 DIST_NET_API void dist_net_shutdown(void);
 
 #define DIST_NET_ACCEPT_LOCAL 1u /* other programs on this node may open channels to this one */
@@ -184,6 +184,10 @@ typedef struct {
 /* Attaches another context. */
 DIST_NET_API dist_net_error_t dist_net_open(const dist_net_options_t* options,
                                             dist_net_context_t** context);
+/* Detaches and frees the context. If accepted messages have no outcome yet, it stops receiving and
+ * BLOCKS until they have one: at most 5 s, and at most 1 s without any outcome. The rest may be
+ * lost without a report, as when a program exits without closing. To be sure of delivery, ask for
+ * outcomes and collect them first. */
 DIST_NET_API void dist_net_close(dist_net_context_t* context);
 
 /* After DIST_NET_DISCONNECTED: attaches again and restores the bindings. The outcome of messages

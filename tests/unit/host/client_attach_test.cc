@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <fstream>
+#include <thread>
 
 #include "dataplane/client/dist_net.h"
 #include "tests/unit/host/client.h"
@@ -110,6 +111,35 @@ TEST(Client, WhatADataplaneLeftInTheRingAsItStoppedWasNotSent) {
   EXPECT_EQ(report.token, 3U);
   EXPECT_EQ(report.outcome, DIST_NET_NOT_SENT);
   EXPECT_EQ(dist_net_poll_outcomes(client, &report, 1), DIST_NET_DISCONNECTED);
+}
+
+// A sender with a backlog for a receiver that has not read anything yet.
+struct ClosingSender : testing::Test {
+  void SetUp() override {
+    ASSERT_EQ(dist_net_bind(receiver, 7, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
+    ASSERT_EQ(dist_net_bind(*sender, 8, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
+    ASSERT_TRUE(eventually([&] {
+      while (sender->send(1, 7, std::to_string(sent)) == DIST_NET_SUCCESS) ++sent;
+      return sent > kReceiveSlots;
+    }));
+  }
+
+  NodeThread node;
+  Client receiver{node.socket};
+  std::unique_ptr<Client> sender = std::make_unique<Client>(node.socket);
+  std::uint32_t sent = 0;
+};
+
+TEST_F(ClosingSender, FreesItsTypesAndThenWaitsForAReceiverThatIsBehind) {
+  const std::jthread closing{[&] { sender = nullptr; }};
+  ASSERT_TRUE(eventually(
+      [&] { return dist_net_bind(receiver, 8, DIST_NET_BIND_EXCLUSIVE) == DIST_NET_SUCCESS; }));
+  for (std::uint32_t i = 0; i < sent; ++i) ASSERT_EQ(receiver.receive(), std::to_string(i));
+}
+
+TEST_F(ClosingSender, GivesUpOnAReceiverThatDoesNotRead) {
+  sender = nullptr;
+  EXPECT_TRUE(eventually([&] { return node.attached == 1; }));
 }
 
 // A node, and a program that is bound to a type there.
