@@ -75,19 +75,6 @@ TransmitHalf::Share TransmitHalf::share_of(std::uint16_t node) const {
                     quota.bytes - percentage_of(other_bytes)}};
 }
 
-// The dataplane may advise fewer bytes than the limit.
-std::uint32_t TransmitHalf::bytes_worth(std::uint16_t node, const Share& share) const {
-  const std::uint32_t shown = control_.worth[node].load(std::memory_order_relaxed);
-  return shown == 0 ? share.limit.bytes : std::min(shown, share.limit.bytes);
-}
-
-host::Quota TransmitHalf::room_toward(std::uint16_t node) const {
-  const Share share = share_of(node);
-  const std::uint32_t worth = bytes_worth(node, share);
-  return {share.limit.messages - std::min(share.limit.messages, share.used.messages),
-          worth - std::min(worth, share.used.bytes)};
-}
-
 // Whether its receiver has no room, and enough waits for it.
 bool TransmitHalf::is_full(std::uint32_t node, std::uint32_t type) const {
   const std::uint32_t lines = control_.verdict.lines.load(std::memory_order_acquire);
@@ -100,7 +87,7 @@ bool TransmitHalf::is_full(std::uint32_t node, std::uint32_t type) const {
 }
 
 bool TransmitHalf::may_send(std::uint32_t node, const dist_net_outgoing_t& message,
-                            dist_net_error_details_t& refusal) const {
+                            host::Quota& room, dist_net_error_details_t& refusal) const {
   const std::uint8_t state = control_.peers[node][message.priority].load(std::memory_order_relaxed);
   refusal = {DIST_NET_WOULD_BLOCK, DIST_NET_REASON_NONE, node, message.priority, 0, 0};
   if ((state & host::kPeerConnected) == 0 && node != attachment_.offer().node_id) {
@@ -119,16 +106,18 @@ bool TransmitHalf::may_send(std::uint32_t node, const dist_net_outgoing_t& messa
   const auto at = static_cast<std::uint16_t>(node);
   const std::uint32_t block =
       host::BlockAllocator::block_bytes(static_cast<std::uint32_t>(message.size));
-  const Share share = share_of(at);
-  const auto& [used, limit] = share;
+  const auto [used, limit] = share_of(at);
   if (used.messages >= limit.messages) {
     refusal.reason = DIST_NET_REASON_QUOTA_MESSAGES;
     refusal.used = used.messages;
     refusal.limit = limit.messages;
     return false;
   }
-  const std::uint32_t worth = bytes_worth(at, share);
-  if (used.bytes == 0 || used.bytes + block <= worth) return true;
+  // The dataplane may advise fewer bytes than the limit.
+  const std::uint32_t shown = control_.worth[at].load(std::memory_order_relaxed);
+  const std::uint32_t worth = shown == 0 ? limit.bytes : std::min(shown, limit.bytes);
+  room = {limit.messages - used.messages, worth - std::min(worth, used.bytes)};
+  if (used.bytes == 0 || block <= room.bytes) return true;
   const bool is_over_limit = used.bytes + block > limit.bytes;
   refusal.reason = is_over_limit ? DIST_NET_REASON_QUOTA_BYTES : DIST_NET_REASON_DELAY;
   refusal.used = used.bytes;
@@ -148,7 +137,7 @@ dist_net_error_t TransmitHalf::find_service(const dist_net_outgoing_t& message, 
   dist_net_error_details_t refusal{DIST_NET_NOT_CONNECTED, DIST_NET_REASON_NONE, 0, 0, 0, 0};
   for (std::uint64_t left = nodes; left != 0; left &= left - 1) {
     const auto node = static_cast<std::uint32_t>(std::countr_zero(left)) + 1;
-    if (is_known(node) && may_send(node, message, refusal)) route.peers |= left & -left;
+    if (is_known(node) && may_send(node, message, route.room, refusal)) route.peers |= left & -left;
   }
   route.is_to_service = true;
   return route.peers != 0 ? DIST_NET_SUCCESS : would_block(refusal);
@@ -158,13 +147,15 @@ dist_net_error_t TransmitHalf::find_route(const dist_net_outgoing_t& message, Ro
   if (message.node > DIST_NET_BROADCAST) return find_service(message, route);
   dist_net_error_details_t refusal{};
   if (message.node != DIST_NET_BROADCAST) {
-    return may_send(message.node, message, refusal) ? DIST_NET_SUCCESS : would_block(refusal);
+    return may_send(message.node, message, route.room, refusal) ? DIST_NET_SUCCESS
+                                                                : would_block(refusal);
   }
   route.units = 1;
   dist_net_error_details_t first{DIST_NET_NOT_CONNECTED, DIST_NET_REASON_NONE, 0, 0, 0, 0};
   bool is_first = true;
   for (std::uint64_t left = peers(); left != 0; left &= left - 1) {
-    if (may_send(static_cast<std::uint32_t>(std::countr_zero(left)) + 1, message, refusal)) {
+    if (may_send(static_cast<std::uint32_t>(std::countr_zero(left)) + 1, message, route.room,
+                 refusal)) {
       route.peers |= left & -left;
       ++route.units;
     } else if (is_first) {

@@ -67,8 +67,8 @@ std::uint32_t TransmitHalf::send(dist_net_outgoing_t* messages, std::uint32_t co
     std::uint32_t run = 0;
     if (first.node < DIST_NET_BROADCAST) {
       if (count - sent >= kBatchMin && first.size <= host::kBatchLengthMax)
-        run = send_batch(&first, count - sent);
-      if (run == 0) run = send_run(&first, count - sent);
+        run = send_batch(&first, count - sent, route.room);
+      if (run == 0) run = send_run(&first, count - sent, route.room);
     }
     if (run == 0 && send_alone(first, route) != DIST_NET_SUCCESS) break;
     sent += std::max(run, 1u);
@@ -78,7 +78,8 @@ std::uint32_t TransmitHalf::send(dist_net_outgoing_t* messages, std::uint32_t co
 
 // Sends the small messages at the front that go to one peer, in one block and with one descriptor.
 // The first one was admitted. Returns how many; 0: they are too few, or need outcomes of their own.
-std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint32_t count) {
+std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint32_t count,
+                                       host::Quota room) {
   const Kind kind{messages[0]};
   if (kind.flags != 0 || kind.node == attachment_.offer().node_id || is_type_of_agents(kind.type) ||
       arena_bytes_ < kBatchArenaBytesMin || wants_stamps() ||
@@ -86,7 +87,6 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
     return 0;
   }
   const auto node = static_cast<std::uint16_t>(kind.node);
-  const host::Quota room = room_toward(node);
   const std::uint32_t limit =
       std::min({count, host::kBatchMax, kTransmitUnits - units_, room.messages});
   const std::uint32_t length_max = std::min(host::kBatchLengthMax, message_bytes_max_);
@@ -135,27 +135,27 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
 }
 
 // How many messages like `first`, which was admitted, there is room for.
-std::uint32_t TransmitHalf::run_room(const dist_net_outgoing_t& first) const {
-  const auto node = static_cast<std::uint16_t>(first.node);
+std::uint32_t TransmitHalf::run_room(const dist_net_outgoing_t& first, host::Quota room) const {
   const std::uint32_t outcomes =
       (first.flags & DIST_NET_WANT_OUTCOME) == 0
           ? kRun
           : kOutcomesMax - outcomes_owed_ - (outcome_tail_ - outcome_head_);
   return std::min({kRun, host::kTransmitRing - (tail_ - head_seen_), kTransmitUnits - units_,
-                   room_toward(node).messages, outcomes});
+                   room.messages, outcomes});
 }
 
 // Sends the messages at the front that differ in payload and token only, as far as there is room
 // for them. The first one was admitted. Returns how many; 0: it has no payload, there is no block
 // for it, or it may exceed what is worth having under way.
-std::uint32_t TransmitHalf::send_run(dist_net_outgoing_t* messages, std::uint32_t count) {
+std::uint32_t TransmitHalf::send_run(dist_net_outgoing_t* messages, std::uint32_t count,
+                                     host::Quota room) {
   const std::size_t first_size = messages[0].size;
-  const std::uint32_t limit = std::min(count, run_room(messages[0]));
+  const std::uint32_t limit = std::min(count, run_room(messages[0], room));
   // A run whose first payload says that it is long enough; the others are mostly like it.
   const bool is_near = control_.verdict.is_near.load(std::memory_order_relaxed) != 0;
   const bool streams = !is_near && is_worth_streaming(limit, first_size);
   std::array<std::uint32_t, kRun> blocks;
-  const std::uint32_t run = place_run(messages, limit, !streams, blocks);
+  const std::uint32_t run = place_run(messages, limit, room.bytes, !streams, blocks);
   if (run == 0) return 0;
   std::byte* const arena = arena_;
   for (std::uint32_t i = 0; i < run; ++i) {
@@ -227,7 +227,8 @@ void TransmitHalf::ask_ahead(std::uint32_t run, std::uint32_t length) {
 // Finds how many of the messages differ from the first in payload and token only, and a block for
 // each: its offset, and in the bits below that its order. Fewer when blocks or the quota give out.
 std::uint32_t TransmitHalf::place_run(const dist_net_outgoing_t* messages, std::uint32_t limit,
-                                      bool asks_for_lines, std::span<std::uint32_t> blocks) {
+                                      std::uint32_t room_bytes, bool asks_for_lines,
+                                      std::span<std::uint32_t> blocks) {
   const Kind kind{messages[0]};
   const auto node = static_cast<std::uint16_t>(kind.node);
   std::uint32_t placed = 0;
@@ -238,8 +239,7 @@ std::uint32_t TransmitHalf::place_run(const dist_net_outgoing_t* messages, std::
     const std::uint32_t block_bytes = lengths.most;
     const std::uint32_t order = BlockAllocator::order_of(length);
     lengths.most = std::min(lengths.most, message_bytes_max_);
-    const std::uint32_t room = room_toward(node).bytes / block_bytes;
-    const std::uint32_t most = std::min(limit - placed, room);
+    const std::uint32_t most = std::min(limit - placed, room_bytes / block_bytes);
     const dist_net_outgoing_t* const first = messages + placed;
     std::uint32_t alike = 0;
     while (alike < most && kind.is_of(first[alike]) && lengths.has(first[alike].size) &&
@@ -257,6 +257,7 @@ std::uint32_t TransmitHalf::place_run(const dist_net_outgoing_t* messages, std::
     const auto count = static_cast<std::uint32_t>(found.size());
     block_bytes_ += count * block_bytes;
     quota_.take_many(node, {count, count * block_bytes});
+    room_bytes -= count * block_bytes;
     placed += count;
     if (count == 0 || count != alike) break;
   }
@@ -350,7 +351,7 @@ std::uint32_t TransmitHalf::commit_burst(std::span<dist_net_claim_t> claims,
     if (common.node < DIST_NET_BROADCAST && done + 1 < claims.size()) {
       Route route;
       if (admit(common, route) != DIST_NET_SUCCESS) break;
-      run = commit_run(claims.subspan(done), common);
+      run = commit_run(claims.subspan(done), common, route.room);
     }
     if (run == 0 && commit(claims[done], common) != DIST_NET_SUCCESS) break;
     done += std::max(run, 1U);
@@ -362,17 +363,16 @@ std::uint32_t TransmitHalf::commit_burst(std::span<dist_net_claim_t> claims,
 // Commits the valid claims at the front that have the block size of the first, which was admitted.
 // A message may be shorter than its claim: it takes only the quota that its own length needs.
 std::uint32_t TransmitHalf::commit_run(std::span<dist_net_claim_t> claims,
-                                       const dist_net_outgoing_t& first) {
+                                       const dist_net_outgoing_t& first, host::Quota room) {
   const auto node = static_cast<std::uint16_t>(first.node);
   const std::uint32_t block_bytes = claims.front().reserved[1];
   if (block_bytes == 0) return 0;
   const std::uint32_t order = BlockAllocator::order_of(block_bytes);
   const std::uint32_t length_max = std::min(block_bytes, message_bytes_max_);
-  const std::uint32_t room = room_toward(node).bytes / block_bytes;
+  const std::uint32_t limit = std::min(run_room(first, room), room.bytes / block_bytes);
   std::array<std::uint32_t, kRun> blocks;
   std::uint32_t count = 0, charged = 0;
-  for (const dist_net_claim_t& claim :
-       claims.first(std::min<std::size_t>({claims.size(), run_room(first), room}))) {
+  for (const dist_net_claim_t& claim : claims.first(std::min<std::size_t>(claims.size(), limit))) {
     if (claim.size > length_max || claim.reserved[1] != block_bytes ||
         claim.data != arena_ + claim.reserved[0]) {
       break;

@@ -100,6 +100,7 @@ class TransmitHalf {
     std::uint64_t peers = 0;
     std::uint32_t units = 1;
     bool is_to_service = false;  // to one of the peers
+    host::Quota room{};          // what a single node may still get, with this message
   };
   // Beside the program's flags of a record: its message goes to one node of `asked_`'s peers.
   static constexpr std::uint8_t kToService = 0x80;
@@ -110,18 +111,20 @@ class TransmitHalf {
   // A batch's block may be twice as large as the quota that it takes. A small arena could fill up.
   static constexpr std::uint32_t kBatchArenaBytesMin = 4 * 1024 * 1024;
 
-  std::uint32_t send_batch(dist_net_outgoing_t* messages, std::uint32_t count);
+  std::uint32_t send_batch(dist_net_outgoing_t* messages, std::uint32_t count, host::Quota room);
   void end_in_batch(const host::Completion& completion, std::uint32_t index);
   dist_net_error_t send_alone(dist_net_outgoing_t& message, const Route& route);
-  std::uint32_t send_run(dist_net_outgoing_t* messages, std::uint32_t count);
+  std::uint32_t send_run(dist_net_outgoing_t* messages, std::uint32_t count, host::Quota room);
   std::uint32_t place_run(const dist_net_outgoing_t* messages, std::uint32_t limit,
-                          bool asks_for_lines, std::span<std::uint32_t> blocks);
-  std::uint32_t commit_run(std::span<dist_net_claim_t> claims, const dist_net_outgoing_t& first);
+                          std::uint32_t room_bytes, bool asks_for_lines,
+                          std::span<std::uint32_t> blocks);
+  std::uint32_t commit_run(std::span<dist_net_claim_t> claims, const dist_net_outgoing_t& first,
+                           host::Quota room);
   template <typename Sized, typename TokenOf>
   void describe(const dist_net_outgoing_t& first, const Sized* messages,
                 std::span<const std::uint32_t> blocks, TokenOf token_of);
   void ask_ahead(std::uint32_t run, std::uint32_t length);
-  std::uint32_t run_room(const dist_net_outgoing_t& first) const;
+  std::uint32_t run_room(const dist_net_outgoing_t& first, host::Quota room) const;
   void take_records(std::span<std::uint16_t> records);
   dist_net_error_t admit(dist_net_outgoing_t& message, Route& route);
   dist_net_error_t check(const dist_net_outgoing_t& message) const;
@@ -132,10 +135,8 @@ class TransmitHalf {
     host::Quota used, limit;
   };
   Share share_of(std::uint16_t node) const;
-  std::uint32_t bytes_worth(std::uint16_t node, const Share& share) const;
-  host::Quota room_toward(std::uint16_t node) const;
   bool is_full(std::uint32_t node, std::uint32_t type) const;
-  bool may_send(std::uint32_t node, const dist_net_outgoing_t& message,
+  bool may_send(std::uint32_t node, const dist_net_outgoing_t& message, host::Quota& room,
                 dist_net_error_details_t& refusal) const;
   dist_net_error_t would_block(const dist_net_error_details_t& refusal);
   // The dataplane traces messages. It is told when each was sent.

@@ -1,6 +1,6 @@
 // How much of an application's sending capacity is out toward each node, and how much may be. The
-// library asks before it commits a message and the dataplane again when it takes it: the same
-// arithmetic on both sides, so that a library that keeps to it is never refused.
+// library asks before it commits a message and the dataplane again when it takes it. The
+// library lowers the limit as other messages use the pool, so the dataplane never refuses it.
 #pragma once
 
 #include <algorithm>
