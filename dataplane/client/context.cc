@@ -1,6 +1,7 @@
 #include "dataplane/client/context.h"
 
 #include <sys/epoll.h>
+#include <sys/timerfd.h>
 
 #include <algorithm>
 #include <bit>
@@ -89,7 +90,10 @@ dist_net_error_t dist_net_context::attach() {
   connection->transmit = std::make_unique<TransmitHalf>(connection->attachment, remainder_);
   connection->receive = std::make_unique<ReceiveHalf>(connection->attachment);
   connection->events = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
-  if (!connection->events.valid() ||
+  connection->retry_timer =
+      FileDescriptor{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)};
+  if (!connection->events.valid() || !connection->retry_timer.valid() ||
+      !watch(connection->events.get(), connection->retry_timer.get()) ||
       !watch(connection->events.get(), connection->attachment.bell()) ||
       !watch(connection->events.get(), connection->attachment.socket())) {
     return fail(DIST_NET_NO_MEMORY, std::strerror(errno));
@@ -148,6 +152,7 @@ void dist_net_context::after_fork(bool is_child) {
     connection_->attachment.after_fork(is_child);
     if (is_child) {
       connection_->events.reset();
+      connection_->retry_timer.reset();
       parents_ = std::move(connection_);
     }
   }
@@ -267,6 +272,7 @@ std::uint32_t dist_net_context::send_all(std::uint32_t count, SendFrom send_from
         connection_->transmit->flush();
       } while (sent < count && connection_->transmit->finds_room());
       bytes = connection_->transmit->statistics().bytes_sent - bytes_before;
+      if (sent < count) set_retry_timer();
       // A dataplane that died takes nothing more: look now and then before saying "no room".
       looks = sent < count && ++sends_refused_ % kRefusalsPerLook == 0;
     }

@@ -93,7 +93,10 @@ struct dist_net_context final : ringroad::client::Forkable {
     ringroad::client::Attachment attachment;
     std::unique_ptr<ringroad::client::TransmitHalf> transmit;
     std::unique_ptr<ringroad::client::ReceiveHalf> receive;
-    ringroad::FileDescriptor events;  // epoll: bell, socket, bells of local channels
+    ringroad::FileDescriptor events;  // epoll: bell, socket, retry timer, bells of local channels
+    // Wakes the waiting thread or event loop when a broadcast's pause may have ended.
+    ringroad::FileDescriptor retry_timer;
+    std::atomic<ringroad::Nanos> retry_at{};  // of that timer; written under transmit_lock_
     ringroad::client::BellTurn turn;
   };
   // What changes when there may be room again.
@@ -119,7 +122,8 @@ struct dist_net_context final : ringroad::client::Forkable {
   bool is_ready();
   std::uint32_t changes() const;
   int sleep(const timespec* limit, bool& is_bell_only);
-  void stop_waiting(bool was_bell_only = false);
+  bool stop_waiting(bool was_bell_only = false);
+  void set_retry_timer();
   Progress progress() const;
   void sleep_until_progress(const Progress& before, int interrupt, ringroad::Nanos time);
   bool has_verdict() const;
@@ -145,6 +149,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   std::uint32_t polls_empty_ = 0;    // the receiving thread's
   std::uint32_t changes_seen_ = 0;   // the waiting thread's, of DataplaneIndices::changes
   std::uint32_t waits_short_ = 0;    // likewise
+  ringroad::Nanos retry_seen_{};     // likewise, of Connection::retry_at
   std::uint32_t sends_refused_ = 0;  // under transmit_lock_
   std::atomic<std::uint64_t> sleeps_{0}, bells_{0};
   ringroad::client::ForkWatch fork_watch_{*this};

@@ -30,6 +30,13 @@
  * queue. dist_net_wait() returns when there may be room again, and dist_net_send_within() waits for
  * it itself.
  *
+ * Broadcasts. While a node is at its limit of messages (DIST_NET_REASON_QUOTA_MESSAGES), a
+ * broadcast is refused for all nodes, and the error names that node. So a sender that tries again
+ * goes at the pace of the slowest. If none of that node's messages completes for 650 ms, it has
+ * stalled: broadcasts skip it while it has no room, and wait for it again only after half of its
+ * backlog has completed. All ways to wait return for the end of that pause. A node that is not
+ * connected, or has no room for another reason, is skipped at once.
+ *
  * Releases. A program runs with the library that it was built with and with all later ones.
  * dist_net_options_t can get more members. All other structs of dist_net.h and dist_registry.h are
  * fixed for ever: new figures get new functions. Enumerations can get more values, so a program
@@ -222,7 +229,8 @@ DIST_NET_API dist_net_error_t dist_net_send_message(raft_node_id_t dest_node_id,
                                                     size_t payload_size, uint32_t priority);
 
 /* Sends a copy to every other node. Returns the number of nodes that it was accepted for. The
- * others are not connected or have no room; dist_net_last_error() names the first of them. */
+ * others are not connected or have no room; dist_net_last_error() names the first of them.
+ * 0 with DIST_NET_WOULD_BLOCK: no node got it; try again (see "Broadcasts" above). */
 DIST_NET_API uint32_t dist_net_broadcast_message(uint32_t message_type, const void* payload,
                                                  size_t payload_size, uint32_t priority);
 
@@ -254,7 +262,7 @@ typedef struct {
 
 /* Sends copies of up to `count` messages, in order, and wakes the dataplane once. Returns the
  * number of accepted messages. If it is less than `count`, dist_net_last_error() has the reason for
- * the next one. A broadcast is accepted if one node accepts it. */
+ * the next one. A broadcast counts as accepted even if it skips some nodes. */
 DIST_NET_API uint32_t dist_net_send(dist_net_context_t* context, dist_net_outgoing_t* messages,
                                     uint32_t count);
 

@@ -8,6 +8,7 @@
 #include "dataplane/client/service_nodes.h"
 #include "dataplane/client/transmit_half.h"
 #include "dataplane/core/message.h"
+#include "dataplane/system/clock.h"
 
 namespace ringroad::client {
 namespace {
@@ -143,6 +144,24 @@ dist_net_error_t TransmitHalf::find_service(const dist_net_outgoing_t& message, 
   return route.peers != 0 ? DIST_NET_SUCCESS : would_block(refusal);
 }
 
+// The first of the peers at their limit of messages that has not stalled; 0: a broadcast skips all.
+// The pacer is asked about each, so that peers that stall together cause one pause.
+std::uint16_t TransmitHalf::peer_to_wait_for(std::uint64_t at_limit) {
+  // Unread completions may show progress. After a refusal, the call reads them and tries again.
+  if (!should_drain() && has_completions()) {
+    return static_cast<std::uint16_t>(std::countr_zero(at_limit) + 1);
+  }
+  std::uint16_t first = 0;
+  Nanos now{};
+  for (std::uint64_t left = at_limit; left != 0; left &= left - 1) {
+    const auto node = static_cast<std::uint16_t>(std::countr_zero(left) + 1);
+    if (pacer_.is_stalled(node)) continue;
+    if (now == Nanos{}) now = monotonic_now();
+    if (pacer_.waits_for(node, share_of(node).used.messages, now) && first == 0) first = node;
+  }
+  return first;
+}
+
 dist_net_error_t TransmitHalf::find_route(const dist_net_outgoing_t& message, Route& route) {
   if (message.node > DIST_NET_BROADCAST) return find_service(message, route);
   dist_net_error_details_t refusal{};
@@ -153,15 +172,22 @@ dist_net_error_t TransmitHalf::find_route(const dist_net_outgoing_t& message, Ro
   route.units = 1;
   dist_net_error_details_t first{DIST_NET_NOT_CONNECTED, DIST_NET_REASON_NONE, 0, 0, 0, 0};
   bool is_first = true;
+  std::uint64_t at_limit = 0;
   for (std::uint64_t left = peers(); left != 0; left &= left - 1) {
     if (may_send(static_cast<std::uint32_t>(std::countr_zero(left)) + 1, message, route.room,
                  refusal)) {
       route.peers |= left & -left;
       ++route.units;
-    } else if (is_first) {
-      first = refusal;
-      is_first = false;
+      continue;
     }
+    if (refusal.reason == DIST_NET_REASON_QUOTA_MESSAGES) at_limit |= left & -left;
+    if (is_first) first = refusal;
+    is_first = false;
+  }
+  if (const std::uint16_t node = at_limit == 0 ? 0 : peer_to_wait_for(at_limit); node != 0) {
+    const auto [used, limit] = share_of(node);
+    return would_block({DIST_NET_WOULD_BLOCK, DIST_NET_REASON_QUOTA_MESSAGES, node,
+                        message.priority, used.messages, limit.messages});
   }
   // Told even when some of the peers accept: the caller sees that from the count.
   if (!is_first || route.peers == 0) would_block(first);

@@ -21,6 +21,7 @@
 #include "dataplane/base/ids.h"
 #include "dataplane/base/tracing.h"
 #include "dataplane/client/attachment.h"
+#include "dataplane/client/broadcast_pacer.h"
 #include "dataplane/client/dist_net.h"
 #include "dataplane/host/block_allocator.h"
 #include "dataplane/host/layout.h"
@@ -74,6 +75,7 @@ class TransmitHalf {
   std::uint64_t peers() const;  // as configured now; bit n: node n + 1
   const dist_net_statistics_t& statistics() const { return statistics_; }
   std::uint32_t units_in_use() const { return units_; }
+  Nanos broadcast_retry_at() const { return pacer_.retry_at(); }
 
  private:
   // A message without outcome. `asked_` says more of those that need it.
@@ -130,6 +132,7 @@ class TransmitHalf {
   dist_net_error_t check(const dist_net_outgoing_t& message) const;
   dist_net_error_t find_route(const dist_net_outgoing_t& message, Route& route);
   dist_net_error_t find_service(const dist_net_outgoing_t& message, Route& route);
+  std::uint16_t peer_to_wait_for(std::uint64_t at_limit);
   dist_net_error_t check_room(const dist_net_outgoing_t& message, std::uint32_t units);
   struct Share {  // of one node, in the units and the arena
     host::Quota used, limit;
@@ -189,6 +192,7 @@ class TransmitHalf {
   std::uint32_t outcomes_told_ = 0;  // of outcome_tail_
   dist_net_statistics_t statistics_{};
   Nanos called_;  // while it wants stamps: the call under way
+  BroadcastPacer pacer_;
 };
 
 }  // namespace ringroad::client

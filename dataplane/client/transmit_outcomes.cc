@@ -154,6 +154,7 @@ void TransmitHalf::end_in_batch(const host::Completion& completion, std::uint32_
   record.length -= ended.bytes;
   left -= ended.messages;
   count(completion.result, ended.messages);
+  pacer_.on_completed(record.held.to, ended.messages);
   if (left == 0) give_back(record, index);
 }
 
@@ -189,6 +190,7 @@ void TransmitHalf::count(std::uint8_t result, std::uint32_t messages) {
 void TransmitHalf::report(std::uint32_t index, std::uint32_t node, std::uint8_t result,
                           std::uint32_t run) {
   count(result, run);
+  pacer_.on_completed(node, run);
   if ((records_[index].held.flags & DIST_NET_WANT_OUTCOME) == 0) return;
   outcomes_owed_ -= run;
   const bool is_refusal = result >= host::kRefused;

@@ -1,6 +1,7 @@
 // The library against a node on other threads: how programs send, bind and receive by dist_net.h.
 // client_wait_test.cc has those that wait, client_attach_test.cc those whose node comes and goes.
 #include <gtest/gtest.h>
+#include <poll.h>
 
 #include <algorithm>
 #include <cstring>
@@ -8,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "dataplane/client/broadcast_pacer.h"
 #include "dataplane/client/dist_net.h"
 #include "dataplane/host/send_stamp.h"
 #include "tests/unit/core/quiet_trace.h"
@@ -212,6 +214,17 @@ struct StalledPeers : testing::Test {
     EXPECT_EQ(dist_net_error_details().reason, reason);
     EXPECT_EQ(dist_net_error_details().limit, limit);
   }
+  // Broadcasts until one is refused. Only node 4 has outcomes, so no other event is left.
+  void broadcast_until_refused() {
+    while (client.send(DIST_NET_BROADCAST, 1, "news", DIST_NET_WANT_OUTCOME) == DIST_NET_SUCCESS) {
+      ASSERT_EQ(dist_net_accepted_nodes(), 0b1110U);
+      ASSERT_EQ(client.outcome().node, 4U);
+    }
+    EXPECT_EQ(dist_net_error_details().error, DIST_NET_WOULD_BLOCK);
+    EXPECT_EQ(dist_net_error_details().reason, DIST_NET_REASON_QUOTA_MESSAGES);
+    EXPECT_EQ(dist_net_error_details().node, 2U);
+    EXPECT_EQ(dist_net_accepted_nodes(), 0U);
+  }
   void TearDown() override { node.stop(); }
 
   NodeThread node{{NodeId{2}, NodeId{3}, NodeId{4}},
@@ -235,7 +248,10 @@ TEST_F(StalledPeers, LeaveArenaForAHealthyOne) {
   EXPECT_EQ(fill(4, 32'768, 1), 32U);
 }
 
-TEST_F(StalledPeers, DoNotKeepBroadcastsFromAHealthyOne) {
+TEST_F(StalledPeers, KeepBroadcastsFromAHealthyOneForOnePauseOnly) {
+  broadcast_until_refused();
+  dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, "news", 4, 0};
+  ASSERT_EQ(dist_net_send_within(client, &message, 1, 60'000'000), 1U);
   for (std::uint32_t i = 0; i < kTransmitUnits; ++i) {
     ASSERT_EQ(client.send(DIST_NET_BROADCAST, 1, "news", DIST_NET_WANT_OUTCOME), DIST_NET_SUCCESS)
         << i << ": " << dist_net_last_error();
@@ -243,6 +259,67 @@ TEST_F(StalledPeers, DoNotKeepBroadcastsFromAHealthyOne) {
   }
   EXPECT_EQ(dist_net_accepted_nodes(), 1U << 3);
   EXPECT_EQ(dist_net_error_details().node, 2U);
+}
+
+TEST_F(StalledPeers, WakeAWaitingThreadAfterThePause) {
+  broadcast_until_refused();
+  while (client.send(DIST_NET_BROADCAST, 1, "news") != DIST_NET_SUCCESS) {
+    ASSERT_EQ(dist_net_wait(client, 60'000'000), DIST_NET_SUCCESS);
+  }
+  EXPECT_EQ(dist_net_accepted_nodes(), 1U << 3);
+}
+
+TEST_F(StalledPeers, WakeAnEventLoopAfterThePause) {
+  broadcast_until_refused();
+  pollfd events{dist_net_event_fd(client), POLLIN, 0};
+  while (client.send(DIST_NET_BROADCAST, 1, "news") != DIST_NET_SUCCESS) {
+    if (dist_net_arm(client)) {
+      ASSERT_EQ(::poll(&events, 1, 60'000), 1);
+    }
+    dist_net_disarm(client);
+  }
+  EXPECT_EQ(dist_net_accepted_nodes(), 1U << 3);
+}
+
+// Node 2 is slow, node 3 is far and answers a whole window at once, and node 4 keeps up.
+using UnequalPeers = StalledPeers;
+TEST_F(UnequalPeers, AllGetEachBroadcastOfAFlood) {
+  node.pause();  // the test polls the node
+  for (std::uint32_t sent = 0, round = 0; sent < 5 * kTransmitUnits;) {
+    if (client.send(DIST_NET_BROADCAST, 1, "news") == DIST_NET_SUCCESS) {
+      ASSERT_EQ(dist_net_accepted_nodes(), 0b1110U) << sent;
+      ++sent;
+      continue;
+    }
+    ASSERT_EQ(dist_net_error_details().error, DIST_NET_WOULD_BLOCK);
+    node.node.peer(2).answers_once = 50;
+    node.node.peer(3).answers_once = ++round % 40 == 0 ? kTransmitUnits : 1;
+    node.node.poll(monotonic_now());
+  }
+}
+
+TEST(BroadcastPacer, WaitsForAFarPeerAndOnceForAStalledOne) {
+  constexpr Nanos kPause = client::BroadcastPacer::kPause;
+  client::BroadcastPacer pacer;
+  Nanos now = seconds(1);
+  // Each window takes two round trips of 300 ms, as after a loss.
+  for (int window = 0; window < 10; ++window) {
+    EXPECT_TRUE(pacer.waits_for(2, 1'000, now));
+    now = now + milliseconds(600);
+    EXPECT_TRUE(pacer.waits_for(2, 1'000, now));
+    EXPECT_GT(pacer.retry_at(), now);
+    pacer.on_completed(2, 1'000);
+  }
+  EXPECT_TRUE(pacer.waits_for(2, 1'000, now));
+  EXPECT_TRUE(pacer.waits_for(2, 1'000, now + kPause - Nanos{1}));
+  EXPECT_EQ(pacer.retry_at(), now + kPause);
+  pacer.on_completed(3, 1);
+  EXPECT_FALSE(pacer.waits_for(2, 1'000, now + kPause));
+  pacer.on_completed(2, 499);
+  EXPECT_TRUE(pacer.is_stalled(2));
+  pacer.on_completed(2, 1);
+  EXPECT_FALSE(pacer.is_stalled(2));
+  EXPECT_TRUE(pacer.waits_for(2, 1'000, now + seconds(9)));
 }
 
 TEST(Client, AFullQueueIsWouldBlockWithPeerPriorityAndReason) {

@@ -41,6 +41,7 @@ struct FakePeer {
   std::atomic<std::uint32_t> queue_max{~0U};       // accepted and unresolved, all priorities
   std::atomic<bool> answers{true};                 // outcomes follow; otherwise they wait
   std::atomic<std::uint32_t> answers_together{0};  // not 0: so many outcomes in one call
+  std::atomic<std::uint32_t> answers_once{0};      // so many outcomes follow even without `answers`
   std::atomic<int> outcome{static_cast<int>(Outcome::kDelivered)};
   std::atomic<int> backpressure{static_cast<int>(Backpressure::kMessageCredit)};
 };
@@ -187,7 +188,8 @@ class FakeNode final : public Sender {
         ++work;
         delivery_.on_outcomes(ended, static_cast<Outcome>(peer.outcome.load()));
       }
-      while (peer.answers && !flight.empty()) {
+      while ((peer.answers || peer.answers_once != 0) && !flight.empty()) {
+        if (peer.answers_once != 0) --peer.answers_once;
         const OutboundMessage message = flight.front();
         flight.pop_front();
         ++work;
