@@ -306,6 +306,9 @@ def test_a_restart_of_the_dataplane_is_told_and_survived(scene: harness.Scene) -
     node.bind(TYPE)
     node.send(2, TYPE, b"before", timeout=60)
     kept = node.receive(60)
+    tokens = range(ringroad.arrivals.OUTCOMES_MAX + 1000)  # so some stay in the library
+    for token in tokens:
+        node.send(2, TYPE + 1, b"", token=token, timeout=60)
     dataplane = [one for one in scene.processes if one.name == "dataplane"][1]
     dataplane.kill()
     dataplane.finish()
@@ -314,6 +317,8 @@ def test_a_restart_of_the_dataplane_is_told_and_survived(scene: harness.Scene) -
     scene.dataplane(configs[1])
     node.reconnect()
     node.reconnect()  # as another thread would
+    told = sorted(one.token for one in node.outcomes())
+    assert told == list(tokens), f"{len(told)} outcomes for {len(tokens)} messages"
     node.send(2, TYPE, b"after", timeout=60)
     assert bytes(node.receive(60).payload) == b"after"
     assert bytes(kept.payload) == b"before"

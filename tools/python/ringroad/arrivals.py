@@ -84,13 +84,15 @@ class Arrivals:
         # Each with the further types that its requests may name for their replies.
         self.request_types: dict[int, typing.Container[int]] = (
             before.request_types if before else {})
-        self.wants_outcomes = False
+        self.wants_outcomes: bool = before.wants_outcomes if before else False
         self.reply_type = 0
         self.questions: dict[int, Question] = {}  # by their token
 
     def pump(self) -> bool:
         """Sorts what has come since. Returns whether there was anything."""
-        outcomes = self._sort_outcomes()  # first, since the last ones come after a disconnection
+        # Outcomes first, since the last ones come after a disconnection.
+        outcomes = (self.wants_outcomes and len(self.outcomes) < OUTCOMES_MAX
+                    and self._sort_outcomes())
         library, burst = self.attachment.library, (Received * BURST)()
         count = library.dist_net_receive(self.attachment.pointer, burst, BURST)
         if count < 0 and not outcomes:
@@ -124,9 +126,12 @@ class Arrivals:
         return plain._replace(payload=plain.payload[_REQUEST.size:], reply_type=reply_type,
                               number=number)
 
+    def keep_last_outcomes(self) -> None:
+        """Takes all outcomes that a lost attachment still holds, since they end with it."""
+        while self._sort_outcomes():
+            pass
+
     def _sort_outcomes(self) -> bool:
-        if not self.wants_outcomes or len(self.outcomes) >= OUTCOMES_MAX:
-            return False
         library, reports = self.attachment.library, (OutcomeReport * BURST)()
         count = library.dist_net_poll_outcomes(self.attachment.pointer, reports, BURST)
         for report in reports[:max(count, 0)]:

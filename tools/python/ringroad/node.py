@@ -94,10 +94,13 @@ class Node:
 
     def reconnect(self, timeout: float = 60) -> None:
         """After Disconnected: attaches again, and binds the same types. Waits up to `timeout`
-        seconds for the dataplane to be back. Does nothing when another thread has done it."""
+        seconds for the dataplane to be back. Does nothing when another thread has done it.
+        outcomes() still tells what became of the messages that were sent before."""
         deadline = time.monotonic() + timeout
         with self._reconnecting:
             while self._is_lost():
+                with self._threads.turn:
+                    self._arrivals.keep_last_outcomes()
                 try:
                     attachment = Attachment(self._options)
                     for kind, mode in self._bound.items():
@@ -198,7 +201,8 @@ class Node:
         """Sends a copy to every other node. Returns the number of nodes it was accepted for, whose
         `nodes` names them.
 
-        With a token, there is an outcome for each of them."""
+        With a token, there is an outcome for each of them. While a slow node is at its limit of
+        messages, no node accepts it: try again. A node that has stalled is skipped after 650 ms."""
         accepted_nodes = later("dist_net_accepted_nodes")
         message, keeper = self._outgoing(BROADCAST, kind, payload, priority, token)
         self._offer(message)
