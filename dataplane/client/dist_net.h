@@ -315,14 +315,18 @@ typedef enum {
   DIST_NET_BIND_EXCLUSIVE = 0, /* this program alone */
   DIST_NET_BIND_SHARED = 1,    /* each program bound this way gets every message of the type */
   DIST_NET_BIND_CATCH_ALL = 2, /* all types nobody is bound to; `message_type` is ignored */
-  DIST_NET_BIND_LIVE = 3       /* as SHARED, but a program that has had no room for 50 ms misses
-                                  messages, and the others get them. Not with earlier nodes */
+  DIST_NET_BIND_LIVE = 3       /* as SHARED, but a program that has held up the others for 50 ms
+                                  misses messages until it keeps up. Not with earlier nodes */
 } dist_net_bind_mode_t;
 /* Types above DIST_NET_TYPE_MAX are DIST_NET_INVALID_ARGUMENT.
  * Messages of a type nobody is bound to end as DIST_NET_NO_RECEIVER. A program may be bound to its
  * share of the node's 4,096 types: 4,096 / limits.applications_max, which is at least 16 (and 64
  * unless configured); DIST_NET_LIMIT_REACHED beyond. The catch-all does not count. The text of
- * DIST_NET_TYPE_TAKEN names the program that has the type. */
+ * DIST_NET_TYPE_TAKEN names the program that has the type.
+ * Programs that share a type SHARED keep order by waiting together: while a message waits for one,
+ * so do that sender's later messages to all of them, of any type. A type that several programs bind
+ * LIVE is ordered only within itself once one of them has run out of room. Messages that wait for
+ * room may be reordered when their receivers change, except when one leaves a SHARED type. */
 DIST_NET_API dist_net_error_t dist_net_bind(dist_net_context_t* context, uint32_t message_type,
                                             dist_net_bind_mode_t mode);
 DIST_NET_API dist_net_error_t dist_net_unbind(dist_net_context_t* context, uint32_t message_type,

@@ -35,6 +35,7 @@ bool ReceiverGates::asks_gate(const InboundMessage& message, std::uint16_t progr
   }
   if (!gate.is_there) make(gate);
   gate.used = now_;
+  in_use_until_[program] = now_ + kForgotten;
   if (!is_in_line) {
     gate.open_for.fill(kNobody);
     return false;
@@ -49,6 +50,7 @@ bool ReceiverGates::asks_gate(const InboundMessage& message, std::uint16_t progr
 
 bool ReceiverGates::sends_back(const InboundMessage& message, std::uint16_t program,
                                bool is_alone) {
+  in_use_until_[program] = now_ + kForgotten;  // senders on this node have lines without gates
   if (!message.is_returnable) return false;
   Gate& gate = gates_[index_of(message.from, message.priority, program)];
   if ((message.marks & kMarkInLine) != 0) {
@@ -85,13 +87,12 @@ void ReceiverGates::forget_peer(NodeId peer) {
   }
 }
 
-void ReceiverGates::forget_program(std::uint16_t program) {
-  for (Delay* delay : {&delays_[program], &delays_[program + kEndpointsMax]}) {
-    if (delay->since != kNever) --delay_count_;
-    *delay = {};
-  }
+void ReceiverGates::forget_receiver(std::uint16_t program) {
+  if (delays_[program].since != kNever) --delay_count_;
+  delays_[program] = {};
+  in_use_until_[program] = {};
   if (gate_count_ == 0) return;
-  for (std::size_t at = program; at < kGates; at += kEndpointsMax) remove(gates_[at]);
+  for (std::size_t at = program; at < kGates; at += kReceivers) remove(gates_[at]);
 }
 
 }  // namespace ringroad

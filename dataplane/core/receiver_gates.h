@@ -14,8 +14,8 @@
 // A gate that nobody has used for kForgotten is no more. Every sender with a line tries it far more
 // often, or its session ends.
 //
-// Several programs that get the same messages are one receiver. Its messages keep their order among
-// themselves, but may come after later ones that are for one of these programs alone.
+// A "program" here is a receiver's id. Programs that share a type have one (node/receiver_ids.h).
+// The subscribers of a live type have another for that type, from kEndpointsMax on.
 //
 // Not for messages of priority 0, or of peers that take none back. And while only one program is
 // bound to anything, its messages wait in the stream: there is nobody else to delay.
@@ -69,15 +69,18 @@ class ReceiverGates {
   // When a message that waits may be returned; kNever: none will be.
   Nanos next_deadline() const;
 
+  // Whether a sender may have a line for the program: a message has waited within kForgotten.
+  bool is_in_use(std::uint16_t program) const { return now_ < in_use_until_[program]; }
+
   // Its session has ended.
   void forget_peer(NodeId peer);
-  void forget_program(std::uint16_t program);
+  void forget_receiver(std::uint16_t program);
 
  private:
   static constexpr std::size_t kOpenMax = 4;  // senders of a peer that use a gate together
   static constexpr std::uint16_t kNobody = 0xffff;
 
-  static constexpr std::size_t kReceivers = 2 * kEndpointsMax;  // programs, and groups
+  static constexpr std::size_t kReceivers = 2 * kEndpointsMax;  // programs, and live groups
   static constexpr std::size_t kGates = (kNodesMax + 1) * kPriorities * kReceivers;
 
   struct Gate {  // all 0: there is none
@@ -113,6 +116,7 @@ class ReceiverGates {
   // By peer, priority and program. Memory that stays untouched until a gate is needed.
   std::unique_ptr<Gate[], decltype(&std::free)> gates_;
   std::array<Delay, kReceivers> delays_{};
+  std::array<Nanos, kReceivers> in_use_until_{};
 };
 
 }  // namespace ringroad

@@ -22,7 +22,7 @@ enum class BindMode : std::uint8_t {
   kExclusive,  // this endpoint alone
   kShared,     // each endpoint bound this way gets every message
   kCatchAll,   // whatever type nobody else is bound to; `type` is ignored
-  kLive,       // as kShared, but one that has no room for long misses messages
+  kLive,       // as kShared, but one that stays behind the others misses messages
 };
 
 enum class BindResult : std::uint8_t {
@@ -72,6 +72,16 @@ class Bindings {
   // False when it was not bound so.
   bool unbind(std::uint16_t index, MessageType type, BindMode mode);
   void unbind_all(std::uint16_t index);
+
+  // Calls visit(endpoints) for each type that several are bound to with kShared. Looks at all.
+  template <typename Visit>
+  void for_each_shared(Visit&& visit) const {
+    for (const Slot& slot : slots_) {
+      const bool has_several = slot.receiver >= kEndpointsMax && slot.receiver != kFree;
+      if (has_several && slot.mode == BindMode::kShared)
+        visit(sets_[slot.receiver - kEndpointsMax]);
+    }
+  }
 
   std::size_t types() const { return types_; }
   // The one endpoint that is bound to anything; 0xffff: there are others, or none. Looks at all.

@@ -5,8 +5,9 @@
 namespace ringroad {
 namespace {
 
-std::uint16_t group_of(const EndpointSet& receivers) {
-  return static_cast<std::uint16_t>(kEndpointsMax + receivers.first());
+// The id of a live type's subscribers, by the first of them.
+std::uint16_t live_group_of(std::size_t first) {
+  return static_cast<std::uint16_t>(kEndpointsMax + first);
 }
 
 constexpr DeliverResult returned_for(std::uint16_t receiver) {
@@ -28,7 +29,7 @@ void Delivery::detach(std::uint16_t index) {
   RR_CHECK(index < kEndpointsMax && endpoints_[index] != nullptr);
   bindings_.unbind_all(index);
   local_[index].fill({});
-  left_out_at_[index] = {};
+  patience_.forget(index);
   const auto forget = [index](auto& all) {
     for (Streams& streams : all) {
       for (Partial& partial : streams) partial.taken.remove(index);
@@ -38,14 +39,30 @@ void Delivery::detach(std::uint16_t index) {
   forget(local_);
   endpoints_[index] = nullptr;
   attached_.remove(index);
-  gates_.forget_program(index);
+  gates_.forget_receiver(live_group_of(index));
+  ids_.update(bindings_, gates_, EndpointSet::of(index));
   if (service_ != nullptr) service_->on_detached(index);
+}
+
+BindResult Delivery::bind(std::uint16_t index, MessageType type, BindMode mode) {
+  const BindResult result = bindings_.bind(index, type, mode);
+  if (mode == BindMode::kShared && result == BindResult::kBound) ids_.update(bindings_, gates_);
+  return result;
+}
+
+bool Delivery::unbind(std::uint16_t index, MessageType type, BindMode mode) {
+  const bool was_bound = bindings_.unbind(index, type, mode);
+  if (mode == BindMode::kShared && was_bound) ids_.update(bindings_, gates_);
+  return was_bound;
 }
 
 std::uint16_t Delivery::receiver_of(MessageType type) const {
   const Receivers receivers = receivers_of(type);
   if (receivers.is_none()) return kNobody;
-  return receivers.is_one() ? receivers.one() : group_of(receivers.all());
+  const std::size_t first = receivers.is_one() ? receivers.one() : receivers.all().first();
+  if (!receivers.is_one() && bindings_.is_live(type)) return live_group_of(first);
+  return static_cast<std::uint16_t>(ids_.is_shared(first) ? 2 * kEndpointsMax + ids_.of(first)
+                                                          : first);
 }
 
 void Delivery::attach_system(Endpoint& endpoint) {
@@ -115,10 +132,11 @@ std::size_t Delivery::on_messages(const InboundBurst& burst) {
   const Partial& partial = from_peers_[burst.from.value][burst.priority.value];
   if (!receivers.is_one() || !partial.taken.is_empty()) return 0;
   const std::uint16_t receiver = receivers.one();
-  if (!gates_.is_free(burst.from, burst.priority, receiver)) [[unlikely]]
+  const std::uint16_t id = ids_.of(receiver);
+  if (!gates_.is_free(burst.from, burst.priority, id)) [[unlikely]]
     return 0;
   const std::size_t delivered = endpoints_[receiver]->on_messages(burst);
-  if (delivered != 0) gates_.on_taken(receiver);
+  if (delivered != 0) gates_.on_taken(id);
   statistics_.delivered += delivered;
   return delivered;
 }
@@ -160,26 +178,15 @@ bool Delivery::is_only_receiver(std::uint16_t index) {
 }
 
 DeliverResult Delivery::deliver_alone(const InboundMessage& message, std::uint16_t receiver) {
-  if (!gates_.lets_in(message, receiver)) [[unlikely]]
-    return returned_for(receiver);
+  const std::uint16_t id = ids_.of(receiver);
+  if (!gates_.lets_in(message, id)) [[unlikely]]
+    return returned_for(id);
   const DeliverResult result = endpoints_[receiver]->on_message(message);
   if (result != DeliverResult::kBusy) [[likely]] {
-    gates_.on_taken(receiver);
+    gates_.on_taken(id);
     return result;
   }
-  return gates_.sends_back(message, receiver, is_only_receiver(receiver)) ? returned_for(receiver)
-                                                                          : result;
-}
-
-// Of a live binding: those that have been full for too long.
-EndpointSet Delivery::left_out(const EndpointSet& receivers, const EndpointSet& full) {
-  EndpointSet overdue;
-  receivers.without(full).for_each([&](std::size_t index) { left_out_at_[index] = {}; });
-  full.for_each([&](std::size_t index) {
-    if (left_out_at_[index] == Nanos{}) left_out_at_[index] = gates_.now() + kLivePatience;
-    if (left_out_at_[index] <= gates_.now()) overdue.add(index);
-  });
-  return overdue;
+  return gates_.sends_back(message, id, is_only_receiver(receiver)) ? returned_for(id) : result;
 }
 
 // Together they are one receiver: all have room, or none gets it. Delivered when one of them took
@@ -187,19 +194,22 @@ EndpointSet Delivery::left_out(const EndpointSet& receivers, const EndpointSet& 
 DeliverResult Delivery::deliver_shared(const InboundMessage& message, Partial& partial,
                                        const EndpointSet& receivers) {
   if (partial.taken.is_empty()) {
-    const std::uint16_t group = group_of(receivers);
+    const bool is_live = bindings_.is_live(message.type);
+    const std::size_t first = receivers.first();
+    const std::uint16_t group = is_live ? live_group_of(first) : ids_.of(first);
     if (!gates_.lets_in(message, group)) return returned_for(group);
     EndpointSet full;
     receivers.for_each([&](std::size_t index) {
       if (!endpoints_[index]->has_room(message.length)) full.add(index);
     });
     const EndpointSet skipped =
-        bindings_.is_live(message.type) ? left_out(receivers, full) : EndpointSet{};
+        is_live ? patience_.skip(receivers, full, gates_.now()) : EndpointSet{};
     if (!full.without(skipped).is_empty()) {
       return gates_.sends_back(message, group, false) ? returned_for(group) : DeliverResult::kBusy;
     }
     gates_.on_taken(group);
     partial.taken = skipped;
+    if (!skipped.is_empty()) statistics_.missed += skipped.size();
   }
   receivers.without(partial.taken).for_each([&](std::size_t index) {
     const DeliverResult result = endpoints_[index]->on_message(message);

@@ -4,6 +4,7 @@
 // Owned by the io lcore of its node; nothing is allocated after construction.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <span>
@@ -14,12 +15,15 @@
 #include "dataplane/core/local_service.h"
 #include "dataplane/core/receiver_gates.h"
 #include "dataplane/node/bindings.h"
+#include "dataplane/node/live_patience.h"
+#include "dataplane/node/receiver_ids.h"
 
 namespace ringroad {
 
 struct DeliveryStatistics {
   std::uint64_t delivered = 0, no_receiver = 0, busy = 0;
-  std::uint64_t local = 0;  // between endpoints of this node
+  std::uint64_t local = 0;   // between endpoints of this node
+  std::uint64_t missed = 0;  // live messages, once for each subscriber that was skipped
 };
 
 class Delivery {
@@ -30,9 +34,6 @@ class Delivery {
   // At priority 0 this type goes to consensus, and all others to the system's endpoint: 1 and 2 are
   // echoes (host/control_protocol.h).
   static constexpr MessageType kConsensusMessage{3};
-
-  // A program without room holds up the others of a live binding for so long.
-  static constexpr Nanos kLivePatience = milliseconds(50);
 
   Delivery(NodeId self, std::uint32_t message_bytes_max)
       : self_(self), message_bytes_max_(message_bytes_max) {}
@@ -53,14 +54,11 @@ class Delivery {
     if (Endpoint* consensus = endpoints_[kConsensusIndex]) visit(*consensus);
   }
 
-  [[nodiscard]] BindResult bind(std::uint16_t index, MessageType type, BindMode mode) {
-    return bindings_.bind(index, type, mode);
-  }
-  bool unbind(std::uint16_t index, MessageType type, BindMode mode) {
-    return bindings_.unbind(index, type, mode);
-  }
+  [[nodiscard]] BindResult bind(std::uint16_t index, MessageType type, BindMode mode);
+  bool unbind(std::uint16_t index, MessageType type, BindMode mode);
 
-  // Who gets messages of that type: a program, or, with kEndpointsMax added, the first of several.
+  // Names the line in which this node's messages of that type wait. It is below kEndpointsMax only
+  // if one program gets them and shares no type: then it is that program's index.
   static constexpr std::uint16_t kNobody = 0xffff;
   std::uint16_t receiver_of(MessageType type) const;
 
@@ -74,7 +72,9 @@ class Delivery {
 
   // Once a pass, before any message. And when to look again at one that waits for its program.
   void begin_pass(Nanos now) { gates_.begin_pass(now); }
-  Nanos next_deadline() const { return gates_.next_deadline(); }
+  Nanos next_deadline() const {
+    return std::min(gates_.next_deadline(), patience_.next_deadline(gates_.now()));
+  }
 
   // Messages of peers, as LinkSink hands them over.
   [[nodiscard]] DeliverResult on_message(const InboundMessage& message) {
@@ -123,7 +123,6 @@ class Delivery {
   DeliverResult deliver(const InboundMessage& message, Partial& partial);
   bool is_only_receiver(std::uint16_t index);
   DeliverResult deliver_alone(const InboundMessage& message, std::uint16_t receiver);
-  EndpointSet left_out(const EndpointSet& receivers, const EndpointSet& full);
   DeliverResult deliver_shared(const InboundMessage& message, Partial& partial,
                                const EndpointSet& receivers);
 
@@ -131,6 +130,8 @@ class Delivery {
   const std::uint32_t message_bytes_max_;
   Bindings bindings_;
   ReceiverGates gates_;
+  ReceiverIds ids_;
+  LivePatience patience_;
   std::uint16_t only_receiver_ = kNobody;  // as of so many changes of the bindings
   std::uint64_t only_receiver_of_ = 0;
   std::array<Endpoint*, kEndpointsMax + 2> endpoints_{};
@@ -140,8 +141,6 @@ class Delivery {
   std::array<Streams, kNodesMax + 1> from_peers_{};
   std::array<Streams, kEndpointsMax + 2> local_{};  // by sender
   DeliveryStatistics statistics_;
-  // By program: when it is left out of live bindings unless it has room before. 0: it has.
-  std::array<Nanos, kEndpointsMax> left_out_at_{};
 };
 
 }  // namespace ringroad

@@ -329,6 +329,7 @@ NodeStatistics Node::statistics() const {
   all.messages_no_receiver = delivered.no_receiver;
   all.deliveries_busy = delivered.busy;
   all.messages_local = delivered.local;
+  all.messages_missed = delivered.missed;
   impl_->for_each_port([&all](const auto& one) {
     one.wire.statistics().add_to(all);
     all.next_hop_unresolved += one.wire.queue().unroutable();

@@ -28,7 +28,8 @@ struct NodeStatistics {
   std::uint64_t next_hop_unresolved = 0;  // a link waited for the next hop's MAC
   std::uint64_t no_buffer = 0;            // the mempool was empty
   std::uint64_t messages_delivered = 0, messages_no_receiver = 0, deliveries_busy = 0;
-  std::uint64_t messages_local = 0;  // between endpoints of this node
+  std::uint64_t messages_local = 0;   // between endpoints of this node
+  std::uint64_t messages_missed = 0;  // live messages, once for each subscriber that was skipped
 };
 
 // Commands of the control process. Each is answered once, unless its control process has gone.

@@ -85,6 +85,26 @@ with ringroad.Node(1) as node:
                   timeout=60)
 """
 
+# As READER, of the shared type 7 and its own type 8.
+READER_OF_BOTH = READER.replace("node.bind(int(sys.argv[2]), shared=len(sys.argv) > 4)",
+                                "node.bind(7, shared=True), node.bind(8)")
+
+# TO: sends types 7 and 8 in turn. Says when the first one has to wait, and goes on.
+ALTERNATOR = """
+import sys, ringroad
+to, timeout = int(sys.argv[1]), 0.5
+with ringroad.Node(1) as node:
+    for number in (*range(10_000), 0xffffffff):
+        message = (to, 7 + number % 2, number.to_bytes(4, "little"))
+        try:
+            node.send(*message, timeout=timeout)
+        except ringroad.WouldBlock:
+            print("full", flush=True)
+            timeout = 60
+            node.send(*message, timeout=timeout)
+    node.receive(timeout=60)  # stays until it is killed
+"""
+
 
 def python(scene: harness.Scene, name: str, text: str, *words: object) -> Program:
     return scene.start(name, sys.executable, "-c", text, *words)
@@ -143,6 +163,21 @@ def test_a_halted_subscriber_delays_only_what_it_shares(scene: harness.Scene) ->
     start_nodes(scene)
     for to in (2, 1):
         check_one_halted(scene, to, 1_000, "shared")
+
+
+def test_order_holds_across_types_while_a_subscriber_is_halted_and_killed(
+        scene: harness.Scene) -> None:
+    start_nodes(scene)
+    for to in (2, 1):
+        halted = reader(scene, to, 7, "shared")
+        both = python(scene, "both", READER_OF_BOTH, to, 7, 0)
+        both.wait_for("reads")
+        halted.kill(signal.SIGSTOP)
+        writer = python(scene, "writer", ALTERNATOR, to)
+        writer.wait_for("full")
+        halted.kill(signal.SIGKILL)
+        assert both.finish() == 0 and both.out[-1] == "read 10000", both.tail()
+        writer.kill()
 
 
 def test_a_slow_program_is_named_at_its_node_and_at_its_senders(scene: harness.Scene) -> None:

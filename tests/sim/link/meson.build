@@ -10,7 +10,7 @@ foreach name : ['bottleneck', 'busy_hosts', 'goodput', 'path_rate', 'path_size',
   link_sources += name + '_test.cc'
 endforeach
 link_test = executable('link_test', link_sources, cpp_args: slow_build,
-  dependencies: [core_dep, kernels_dep, gtest_sim_dep])
+  dependencies: [core_dep, delivery_dep, kernels_dep, gtest_sim_dep])
 foreach name, source : link_tests
   test(name, link_test, args: source, suite: 'sim', protocol: 'gtest', timeout: 300)
 endforeach

@@ -13,9 +13,9 @@
 
 #include "dataplane/base/prng.h"
 #include "dataplane/core/link.h"
-#include "dataplane/core/receiver_gates.h"
 #include "dataplane/core/receiver_lines.h"
 #include "dataplane/kernels/choose.h"
+#include "dataplane/node/delivery.h"
 
 namespace ringroad {
 namespace {
@@ -64,9 +64,30 @@ class Link1 : public LinkSink {
 };
 
 // Programs with room for a few messages each.
-class Receivers {
+class ReceivingPrograms {
  public:
-  struct Program {
+  struct Program final : Endpoint {
+    bool has_room(std::uint32_t) override { return inbox.size() < room; }
+    DeliverResult on_message(const InboundMessage& message) override {
+      if (!has_room(message.length)) return DeliverResult::kBusy;
+      Payload payload{};
+      bytes.resize(message.length);
+      message.copy_to(bytes.data());
+      std::memcpy(&payload, bytes.data(), sizeof payload);
+      auto& before = latest[{payload.sender, payload.priority}];
+      EXPECT_GT(payload.number, before) << "type " << message.type.value << ", sender "
+                                        << payload.sender << ", priority " << payload.priority;
+      before = payload.number;
+      inbox.push_back(payload);
+      return DeliverResult::kDelivered;
+    }
+    void on_outcome(NodeId, std::uint64_t, Outcome) override {}
+    std::uint32_t poll(Nanos, Sender&) override { return 0; }
+    void publish() override {}
+    bool arm() override { return true; }
+    void disarm() override {}
+    std::uint64_t received() const { return taken + inbox.size(); }
+
     std::size_t room = 64;
     std::deque<Payload> inbox;
     Nanos every{};  // kNever: halted
@@ -74,28 +95,21 @@ class Receivers {
     std::uint64_t taken = 0;
     std::vector<std::uint32_t> microseconds;  // from sending to taking
     std::map<std::pair<std::uint32_t, std::uint32_t>, std::uint32_t> latest;
+    std::vector<std::byte> bytes;
   };
 
-  DeliverResult on_message(const InboundMessage& message) {
-    const auto index = static_cast<std::uint16_t>(message.type.value / kTypesEach);
-    const auto returned =
-        static_cast<DeliverResult>(static_cast<std::uint16_t>(DeliverResult::kReturned) + index);
-    if (!gates.lets_in(message, index)) return returned;
-    Program& program = programs[index];
-    if (program.inbox.size() >= program.room) {
-      return gates.sends_back(message, index, false) ? returned : DeliverResult::kBusy;
+  explicit ReceivingPrograms(std::uint32_t count) : programs(count) {
+    for (std::uint16_t index = 0; index < programs.size(); ++index) {
+      delivery->attach(index, programs[index]);
+      for (std::uint32_t i = 0; i < kTypesEach; ++i) {
+        bind({index}, MessageType{index * kTypesEach + i}, BindMode::kExclusive);
+      }
     }
-    gates.on_taken(index);
-    Payload payload{};
-    bytes_.resize(message.length);
-    message.copy_to(bytes_.data());
-    std::memcpy(&payload, bytes_.data(), sizeof payload);
-    auto& latest = program.latest[{payload.sender, payload.priority}];
-    EXPECT_GT(payload.number, latest) << "program " << index << ", sender " << payload.sender
-                                      << ", priority " << payload.priority;
-    latest = payload.number;
-    program.inbox.push_back(payload);
-    return DeliverResult::kDelivered;
+  }
+  void bind(std::initializer_list<std::uint16_t> indices, MessageType type, BindMode mode) const {
+    for (const std::uint16_t index : indices) {
+      EXPECT_EQ(delivery->bind(index, type, mode), BindResult::kBound);
+    }
   }
 
   void run(Nanos now) {
@@ -109,30 +123,27 @@ class Receivers {
     }
   }
 
-  ReceiverGates gates;
   std::vector<Program> programs;
-
- private:
-  std::vector<std::byte> bytes_;
+  std::unique_ptr<Delivery> delivery = std::make_unique<Delivery>(kReceiving, 1 << 20);
 };
 
 class ReceivingEnd final : public Link1 {
  public:
-  explicit ReceivingEnd(Receivers& receivers) : receivers_(receivers) {}
+  explicit ReceivingEnd(ReceivingPrograms& receivers) : receivers_(receivers) {}
   DeliverResult on_message(const InboundMessage& message) override {
-    return receivers_.on_message(message);
+    return receivers_.delivery->on_message(message);
   }
   void on_outcome(const OutboundMessage&, Outcome) override {}
 
  private:
-  Receivers& receivers_;
+  ReceivingPrograms& receivers_;
 };
 
 // A program that sends, as the application's channel does it.
-class Sender final : public ReceiverLines::Carrier {
+class SendingProgram final : public ReceiverLines::Carrier {
  public:
   // `name` is unique among all nodes' senders.
-  Sender(std::uint16_t owner, std::uint32_t name, Link1& node, std::uint32_t message_bytes)
+  SendingProgram(std::uint16_t owner, std::uint32_t name, Link1& node, std::uint32_t message_bytes)
       : owner_(owner), name_(name), node_(node), filler_(message_bytes - sizeof(Payload)) {
     for (std::uint16_t i = 0; i < kMessages; ++i) free_.push_back(i);
   }
@@ -245,20 +256,20 @@ class Senders final : public Link1 {
   void on_outcome(const OutboundMessage& message, Outcome outcome) override {
     senders[message.owner]->on_outcome(static_cast<std::uint16_t>(message.token), outcome, now);
   }
-  std::vector<std::unique_ptr<Sender>> senders;
+  std::vector<std::unique_ptr<SendingProgram>> senders;
   Nanos now{};
 };
 
 // Each node that sends has a link to the one of the receivers.
 struct World {
   struct Path {
-    explicit Path(Receivers& receivers) : far(receivers) {}
+    explicit Path(ReceivingPrograms& receivers) : far(receivers) {}
     Senders near;
     ReceivingEnd far;
   };
 
-  World(std::uint64_t seed, const Shape& of_shape) : prng(seed), shape(of_shape) {
-    receivers.programs.resize(shape.programs);
+  World(std::uint64_t seed, const Shape& of_shape)
+      : prng(seed), shape(of_shape), receivers(shape.programs) {
     for (std::uint16_t node = 1; node <= shape.nodes; ++node) {
       Path& path = paths.emplace_back(receivers);
       LinkConfig config;
@@ -274,7 +285,7 @@ struct World {
       for (std::uint16_t i = 0; i < shape.senders_each; ++i) {
         const auto name = static_cast<std::uint32_t>(senders.size());
         path.near.senders.push_back(
-            std::make_unique<Sender>(i, name, path.near, shape.message_bytes));
+            std::make_unique<SendingProgram>(i, name, path.near, shape.message_bytes));
         senders.push_back(path.near.senders.back().get());
       }
     }
@@ -294,7 +305,7 @@ struct World {
   // 20 us.
   void step() {
     now = now + microseconds(20);
-    receivers.gates.begin_pass(now);
+    receivers.delivery->begin_pass(now);
     for (Path& path : paths) {
       path.near.now = now;
       path.near.link->on_time(now);
@@ -310,14 +321,24 @@ struct World {
   }
   // A message of each sender, by one of the program's types.
   void send(std::uint64_t program, Priority priority = Priority{4}) {
-    for (Sender* const sender : senders) {
+    for (SendingProgram* const sender : senders) {
       const auto type = static_cast<std::uint32_t>(program * kTypesEach + prng.below(kTypesEach));
       (void)sender->send(priority, MessageType{type}, now);
     }
   }
+  // Each sender sends one of `types`, chosen at random, every `steps`.
+  void send_for(Nanos duration, std::initializer_list<MessageType> types, int steps) {
+    for (const Nanos end = now + duration; now < end;) {
+      for (SendingProgram* const sender : senders) {
+        const MessageType type = std::data(types)[prng.below(types.size())];
+        if (!sender->send(Priority{4}, type, now)) ++refused;
+      }
+      for (int i = 0; i < steps; ++i) step();
+    }
+  }
   bool is_all_delivered() const {
-    return std::ranges::all_of(senders,
-                               [](const Sender* one) { return one->sent == one->delivered; });
+    return std::ranges::all_of(
+        senders, [](const SendingProgram* one) { return one->sent == one->delivered; });
   }
   // All that was sent arrives once everybody reads.
   void expect_all_in_the_end() {
@@ -329,9 +350,10 @@ struct World {
   Prng prng;
   const Shape shape;
   Nanos now{};
-  Receivers receivers;
+  std::uint64_t refused = 0;  // by send_for()
+  ReceivingPrograms receivers;
   std::deque<Path> paths;
-  std::vector<Sender*> senders;
+  std::vector<SendingProgram*> senders;
   std::vector<std::byte> frame;
 };
 
@@ -368,7 +390,175 @@ TEST_P(SlowReceivers, DelayNobodyButThemselves) {
   world.expect_all_in_the_end();
 }
 
+constexpr MessageType kCommon{1'000}, kOtherCommon{1'001};
+constexpr MessageType own_type(std::uint32_t program) { return MessageType{program * kTypesEach}; }
+
+// Programs 0 and 2 share nothing, but each shares a type with program 1. Each program checks order.
+TEST_P(SlowReceivers, KeepOrderAcrossSharedAndOwnTypesWhicheverPauses) {
+  const auto seed = static_cast<std::uint64_t>(GetParam());
+  World world(seed, {.loss_share = seed % 3 == 0 ? 0 : 0.02});
+  auto& programs = world.receivers.programs;
+  world.receivers.bind({0, 1}, kCommon, BindMode::kShared);
+  world.receivers.bind({1, 2}, kOtherCommon, BindMode::kShared);
+  for (std::size_t turn = 0; turn < 3; ++turn) {
+    for (const Nanos every : {kNever, Nanos{}}) {
+      programs[(seed + turn) % 3].every = every;
+      const std::uint64_t before = programs[3].taken;
+      world.send_for(milliseconds(30),
+                     {kCommon, kOtherCommon, own_type(0), own_type(1), own_type(2), own_type(3)},
+                     2);
+      EXPECT_GT(programs[3].taken - before, 250u) << "of 375, for a program that shares nothing";
+    }
+  }
+  world.expect_all_in_the_end();
+  EXPECT_GT(world.senders[0]->returned, 0u);
+}
+
+TEST_P(SlowReceivers, KeepOrderWhileAProgramThatSharesATypeComesPausesAndGoes) {
+  const auto seed = static_cast<std::uint64_t>(GetParam());
+  World world(seed, {.loss_share = seed % 3 == 0 ? 0 : 0.02});
+  auto& programs = world.receivers.programs;
+  Delivery& delivery = *world.receivers.delivery;
+  const auto send = [&] { world.send_for(milliseconds(30), {kCommon, own_type(1)}, 2); };
+  programs[1].every = microseconds(50);
+  world.receivers.bind({1}, kCommon, BindMode::kShared);
+  if (seed % 2 == 0) send();
+  world.receivers.bind({0}, kCommon, BindMode::kShared);
+  programs[0].every = kNever;
+  send();
+  delivery.detach(0);
+  // The next program at that index is still full, and must not hold up program 1.
+  delivery.attach(0, programs[0]);
+  world.receivers.bind({0}, own_type(0), BindMode::kExclusive);
+  world.send_for(milliseconds(1), {own_type(0)}, 2);
+  const std::uint64_t before = programs[1].taken;
+  send();
+  send();
+  EXPECT_GT(programs[1].taken - before, 300u);
+  world.expect_all_in_the_end();
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, SlowReceivers, testing::Range(1, kSeeds + 1));
+
+TEST(SharedTypes, PutAllLocalMessagesOfTheirProgramsInOneLine) {
+  const ReceivingPrograms receivers(3);
+  Delivery& delivery = *receivers.delivery;
+  receivers.bind({0, 1}, kCommon, BindMode::kShared);
+  receivers.bind({0, 2}, kOtherCommon, BindMode::kLive);
+  const std::uint16_t line = delivery.receiver_of(kCommon);
+  EXPECT_GE(line, kEndpointsMax) << "it is no program's own address";
+  EXPECT_EQ(delivery.receiver_of(own_type(0)), line);
+  EXPECT_EQ(delivery.receiver_of(own_type(1)), line);
+  EXPECT_NE(delivery.receiver_of(kOtherCommon), line);
+  EXPECT_EQ(delivery.receiver_of(own_type(2)), 2);
+  EXPECT_TRUE(delivery.unbind(0, kCommon, BindMode::kShared));
+  EXPECT_EQ(delivery.receiver_of(own_type(0)), 0);
+  EXPECT_EQ(delivery.receiver_of(kCommon), 1);
+}
+
+// Programs 0 and 1 subscribe to a live type, of which one sender has 25,000 messages a second.
+class LiveSubscribers : public testing::Test {
+ protected:
+  LiveSubscribers() { world_.receivers.bind({0, 1}, kCommon, BindMode::kLive); }
+  void send_for(Nanos duration) { world_.send_for(duration, {kCommon}, 2); }
+  std::uint64_t sent() const { return world_.senders[0]->sent; }
+  std::uint64_t missed() const { return world_.receivers.delivery->statistics().missed; }
+  void pause_second_for(Nanos duration) {
+    second_.every = kNever;
+    send_for(duration);
+    second_.every = {};
+  }
+  void expect_no_delay_of_first() {
+    first_.microseconds.clear();
+    world_.refused = 0;
+    send_for(milliseconds(600));
+    EXPECT_EQ(world_.refused, 0u);
+    ASSERT_EQ(first_.microseconds.size(), 15'000u);
+    EXPECT_LE(std::ranges::max(first_.microseconds), 20u);
+  }
+
+  World world_{1, {.senders_each = 1}};
+  ReceivingPrograms::Program &first_ = world_.receivers.programs[0],
+                             &second_ = world_.receivers.programs[1];
+};
+
+TEST_F(LiveSubscribers, ASteadilySlowerOneDelaysTheOtherOnceAndItsLossesAreCounted) {
+  second_.every = microseconds(200);
+  send_for(milliseconds(100));
+  expect_no_delay_of_first();
+  EXPECT_EQ(first_.received(), sent());
+  EXPECT_GE(second_.taken, 3'400u) << "of the 3,500 that it can read";
+  EXPECT_EQ(missed(), sent() - second_.received());
+}
+
+// As with long messages, of which an arena holds few: a burst fills the faster one, too.
+TEST_F(LiveSubscribers, ASteadilySlowerOneIsSkippedThoughBothHaveLittleRoom) {
+  first_.room = second_.room = 8;
+  second_.every = microseconds(200);
+  send_for(milliseconds(800));
+  EXPECT_GT(first_.taken, second_.taken * 3 / 2);
+  world_.expect_all_in_the_end();
+  EXPECT_EQ(first_.received(), sent());
+}
+
+TEST_F(LiveSubscribers, AStalledOneDelaysTheOtherOnceThoughItsOwnMessagesWait) {
+  second_.every = kNever;
+  world_.send_for(milliseconds(100), {kCommon, own_type(1)}, 2);
+  expect_no_delay_of_first();
+}
+
+TEST_F(LiveSubscribers, OneThatHiccupsAgainAndAgainLosesNothing) {
+  for (int i = 0; i < 4; ++i) {
+    pause_second_for(milliseconds(40));
+    send_for(LivePatience::kRecovery);
+  }
+  EXPECT_EQ(missed(), 0u);
+  EXPECT_EQ(second_.received(), sent());
+}
+
+TEST_F(LiveSubscribers, OneThatWasSkippedIsWaitedForAgainWhenItHasKeptUp) {
+  pause_second_for(milliseconds(100));
+  send_for(LivePatience::kRecovery);
+  const std::uint64_t before = missed();
+  EXPECT_GT(before, 0u);
+  pause_second_for(milliseconds(40));
+  EXPECT_EQ(missed(), before);
+}
+
+TEST_F(LiveSubscribers, SlowTheSenderAndLoseNothingWhenAllAreBehind) {
+  first_.every = second_.every = microseconds(200);
+  send_for(milliseconds(600));
+  world_.expect_all_in_the_end();
+  EXPECT_GT(world_.refused, 0u);
+  EXPECT_EQ(missed(), 0u);
+}
+
+TEST_F(LiveSubscribers, TheFastestSetsThePaceWhenTheSenderIsFasterThanAll) {
+  first_.every = microseconds(100);
+  second_.every = milliseconds(1);
+  send_for(milliseconds(600));
+  EXPECT_GT(first_.taken, 4'000u) << "of the 6,000 that it can read";
+  world_.expect_all_in_the_end();
+  EXPECT_EQ(first_.received(), sent());
+}
+
+// Nothing else wakes a node whose own program sends to a stalled subscriber.
+TEST_F(LiveSubscribers, ALocalMessageThatWaitsHasADeadline) {
+  Delivery& delivery = *world_.receivers.delivery;
+  second_.room = 0;
+  const Payload payload{.sender = 0, .priority = 4, .number = 1, .microsecond = 0};
+  const OutboundMessage message{.to = kReceiving,
+                                .type = kCommon,
+                                .priority = Priority{4},
+                                .length = sizeof payload,
+                                .payload = std::as_bytes(std::span(&payload, 1)).data()};
+  EXPECT_EQ(delivery.send(message), SendResult::kQueueFull);
+  ASSERT_EQ(delivery.next_deadline(), world_.now + LivePatience::kPatience);
+  delivery.begin_pass(delivery.next_deadline());
+  EXPECT_EQ(delivery.send(message), SendResult::kAccepted);
+  EXPECT_EQ(first_.received(), 1u);
+  EXPECT_EQ(delivery.next_deadline(), kNever);
+}
 
 TEST(HaltedReceivers, KeepTheirMessagesInTheStreamWhereOneEndKnowsNoReturns) {
   for (const bool is_sender_new : {false, true}) {
@@ -384,14 +574,14 @@ TEST(HaltedReceivers, KeepTheirMessagesInTheStreamWhereOneEndKnowsNoReturns) {
     EXPECT_EQ(programs[0].inbox.size(), programs[0].room);
     EXPECT_FALSE(world.is_all_delivered());
     world.expect_all_in_the_end();
-    for (const Sender* const sender : world.senders) EXPECT_EQ(sender->returned, 0u);
+    for (const SendingProgram* const sender : world.senders) EXPECT_EQ(sender->returned, 0u);
   }
 }
 
 // Others wait behind each try.
 TEST(SlowReceiverOfLongMessages, GetsAllThatItTakesByFewTries) {
   World world(1, {.senders_each = 1, .message_bytes = 65'536});
-  Receivers::Program& slow = world.receivers.programs[0];
+  ReceivingPrograms::Program& slow = world.receivers.programs[0];
   slow.every = milliseconds(20);
   const auto send_for = [&](Nanos duration) {
     for (const Nanos end = world.now + duration; world.now < end;) {
@@ -480,7 +670,7 @@ TEST(HaltedReceivers, LeaveNoFrameAtTheirNodeAndRoomAtAllTheirSenders) {
   const std::uint64_t sent = world.senders[0]->sent;
   flood(2);
   EXPECT_EQ(world.senders[0]->sent, sent) << "senders are refused";
-  for (const Sender* const sender : world.senders) {
+  for (const SendingProgram* const sender : world.senders) {
     EXPECT_LT(sender->sent - sender->delivered, kMessages * 3 / 4);
   }
   for (const World::Path& path : world.paths) EXPECT_EQ(path.far.held.size(), 0u);

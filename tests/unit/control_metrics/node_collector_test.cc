@@ -70,7 +70,7 @@ TEST(NodeCollector, ListsEveryReasonOfADropOnceEvenAtZero) {
   }
   const auto stack = static_cast<std::size_t>(DropReason::kCount) - 1;
   const auto frame = static_cast<std::size_t>(FrameError::kCount) - 1;
-  EXPECT_EQ(count, 3 + stack + frame + 1 + 3);
+  EXPECT_EQ(count, 3 + stack + frame + 2 + 3);
   EXPECT_EQ(seen.size(), count);
   for (const std::string& line : seen) EXPECT_EQ(line.find("unknown"), std::string::npos) << line;
 }

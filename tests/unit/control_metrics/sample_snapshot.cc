@@ -24,6 +24,7 @@ void fill_node(NodeReport& report) {
   node.messages_no_receiver = 34;
   node.deliveries_busy = 35;
   node.messages_local = 36;
+  node.messages_missed = 37;
   for (std::size_t i = 0; i < std::size(node.frame_errors); ++i) node.frame_errors[i] = 100 + i;
   StackStatistics& stack = report.stack;
   stack.arp_requests_received = 41;
