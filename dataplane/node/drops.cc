@@ -28,7 +28,7 @@ std::vector<Drop> drops_of(const NodeReport& report) {
         {DropLayer::kFrame, frame_error_name(error), report.node.frame_errors[i], is_alarming});
   }
   drops.push_back({DropLayer::kMessage, "no receiver", report.node.messages_no_receiver, false});
-  drops.push_back({DropLayer::kSubscriber, "slow subscriber", report.node.messages_missed, false});
+  drops.push_back({DropLayer::kDelivery, "slow subscriber", report.node.messages_missed, false});
   return drops;
 }
 
@@ -42,8 +42,8 @@ const char* layer_name(DropLayer layer) {
       return "frame";
     case DropLayer::kMessage:
       return "message";
-    case DropLayer::kSubscriber:
-      return "subscriber";
+    case DropLayer::kDelivery:
+      return "delivery";
   }
   return "";
 }

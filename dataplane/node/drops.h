@@ -9,7 +9,7 @@
 
 namespace ringroad {
 
-enum class DropLayer : std::uint8_t { kPort, kStack, kFrame, kMessage, kSubscriber };
+enum class DropLayer : std::uint8_t { kPort, kStack, kFrame, kMessage, kDelivery };
 
 struct Drop {
   DropLayer layer = DropLayer::kPort;
