@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 
 #include "dataplane/base/ids.h"
 #include "dataplane/core/frame.h"
@@ -55,6 +56,11 @@ class PathSize {
     const std::uint32_t between = may_be_ordinary ? ordinary_ : (bytes_ + failed_) / 2;
     const std::uint32_t wanted = probe_size(hint_ != 0 ? hint_ : failed_ == 0 ? agreed_ : between);
     if (failed_ != 0 && wanted < bytes_ + kStepBytes) {
+      // All shorter probes have arrived, so the peer may only have been busy at first.
+      if (failed_ == probe_size(agreed_) && !std::exchange(has_retried_, true)) {
+        failed_ = 0;
+        return probe_ = probe_size(agreed_);
+      }
       start_search();
       is_known_ = true;
       rest_until_ = now + kSearchAgain;
@@ -149,6 +155,7 @@ class PathSize {
   }
   void start_search() {
     probe_ = failed_ = hint_ = tries_ = 0;
+    has_retried_ = false;
     rest_until_ = {};
   }
   void shorten(std::uint32_t bytes) {
@@ -170,6 +177,7 @@ class PathSize {
   std::uint32_t tries_ = 0;   // of this size that were lost
   std::uint32_t failed_ = 0;  // the shortest that does not arrive; 0: none is known
   std::uint32_t hint_ = 0;    // a router's word, to be tried next
+  bool has_retried_ = false;  // the longest size, at the end of this search
   Nanos rest_until_{};
 
   std::uint32_t passed_ = 0;  // the longest of the latest acknowledgement

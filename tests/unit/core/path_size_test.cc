@@ -62,6 +62,13 @@ TEST(PathSize, FindsWhatAShorterHopCarries) {
   }
 }
 
+TEST(PathSize, DoesNotTakeAPeerThatWasBusyAtFirstForANarrowPath) {
+  JumboPath path;
+  for (int i = 0; i < 3; ++i) path.on_probe_lost(path.next_probe(kSearchStart));
+  EXPECT_LE(search(path, kJumboFrame, kSearchStart), 15);
+  EXPECT_EQ(path.frame_bytes(), kJumboFrame);
+}
+
 TEST(PathSize, TriesWhatARouterNamesAndBelievesItDownToTheLeast) {
   JumboPath path;
   EXPECT_GT(path.next_probe(kSearchStart), 4'000u);
