@@ -19,7 +19,7 @@ constexpr double kKeptMax = 0.9;
 constexpr Nanos kLongQueue = milliseconds(20);  // beyond a round trip; a busy CPU stays below it
 constexpr std::uint32_t kLateRoundsMax = 3, kMeasuringRounds = 2, kRoundsBetweenMeasuring = 32;
 constexpr std::uint32_t kPacedRounds = 1'024;  // in short bursts, after a cut for loss
-constexpr std::uint32_t kStartSamples = 8;  // of a round, to end the start (RFC 9406, section 4.3)
+constexpr std::uint32_t kStartFrames = 8;  // of a round, to end the start (RFC 9406, section 4.3)
 constexpr Nanos kStartQueueMin = milliseconds(4);  // likewise
 // A window that doubles is twice what the path has just delivered. Its start ends a little above
 // that, and CUBIC's curve flattens at the second share.
@@ -45,9 +45,14 @@ bool shows_queue(Nanos round_trip, Nanos smallest) {
 }
 // Pacing keeps the first frames of a round out of the queue that the later ones build. So the start
 // would see it a round too late, with four times the path's bytes in flight.
-bool shows_rising_queue(const RoundTrip& round_trip) {
-  const Nanos queue = std::min(round_trip.smoothed(), round_trip.latest()) - round_trip.smallest();
+bool shows_rising_queue(const RoundTrip& round_trip, Nanos recent) {
+  const Nanos queue = std::min(recent, round_trip.latest()) - round_trip.smallest();
   return queue > std::max(round_trip.smallest() / 6, kStartQueueMin);
+}
+// Each of the frames counts an eighth, as in RoundTrip. One sample never replaces all others.
+Nanos smooth(Nanos average, Nanos sample, std::uint32_t frames) {
+  if (average == Nanos{}) return sample;
+  return average + (sample - average) * std::min<std::int64_t>(frames, 6) / 8;
 }
 
 }  // namespace
@@ -82,17 +87,9 @@ void CongestionWindow::update(const Acknowledgement& ack, RoundTrip& round_trip,
     round_.shortest = std::min(round_.shortest, round_trip.latest());
     if (signals_ == Signals::kPrecise)
       delay_.on_round_trip(round_trip.latest(), ack.waited, ack.measured_bytes, window_);
+    if (is_long_path_) maybe_end_start(ack.frames, round_trip);
   }
   const bool is_growing = phase_ == Phase::kGrowing;
-  if (is_long_path_ && is_starting() && is_growing && used_bytes() >= window_ / 2) {
-    if (round_.samples == kStartSamples && shows_queue(round_.shortest, round_trip.smallest())) {
-      cut(window_, window_);
-    } else if (round_.samples > kStartSamples && shows_rising_queue(round_trip)) {
-      // As in BBR's Drain. The room in the buffer lets a flow that starts later get its share.
-      cut(scaled(window_, kStartPeak), std::max(scaled(window_, kStartKept), least_bytes()));
-    }
-    if (!is_starting()) gain_ = 0;
-  }
   // A window that the sender does not use says nothing about the path (RFC 9002, section 7.8).
   if (is_growing && !follows_delay() && window_ < scaled(used_bytes(), is_starting() ? 2 : 1.25)) {
     remainder_ += static_cast<double>(ack.bytes) * gain_;
@@ -108,6 +105,23 @@ void CongestionWindow::update(const Acknowledgement& ack, RoundTrip& round_trip,
     }
   }
   set_pace(round_trip);
+}
+
+// The latest round trip came with the acknowledgement of `frames`.
+void CongestionWindow::maybe_end_start(std::uint32_t frames, const RoundTrip& round_trip) {
+  recent_round_trip_ = smooth(recent_round_trip_, round_trip.latest(), frames);
+  const bool had_enough = round_.sampled_frames >= kStartFrames;
+  round_.sampled_frames += frames;
+  if (!is_starting() || phase_ != Phase::kGrowing || used_bytes() < window_ / 2) return;
+  if (!had_enough) {
+    if (round_.sampled_frames >= kStartFrames &&
+        shows_queue(round_.shortest, round_trip.smallest()))
+      cut(window_, window_);
+  } else if (shows_rising_queue(round_trip, recent_round_trip_)) {
+    // As in BBR's Drain. The room in the buffer lets a flow that starts later get its share.
+    cut(scaled(window_, kStartPeak), std::max(scaled(window_, kStartKept), least_bytes()));
+  }
+  if (!is_starting()) gain_ = 0;
 }
 
 void CongestionWindow::begin_round(std::uint64_t end, Nanos now) {
@@ -153,11 +167,10 @@ void CongestionWindow::end_round(RoundTrip& round_trip, Nanos now) {
 }
 
 void CongestionWindow::set_pace(const RoundTrip& round_trip) {
-  if (is_long_path_ || (rounds_ < pace_until_ && limit_ >= least_bytes())) {
+  if (is_long_path_ || (is_shallow() && limit_ >= least_bytes())) {
     // Faster than the window needs, so that the window is the limit.
     const double gain = is_starting() && !has_queue_ ? 2 : 1.25;
-    pacer_.set_rate(scaled(window_, gain), round_trip.typical(), kFirstBytes,
-                    rounds_ < pace_until_);
+    pacer_.set_rate(scaled(window_, gain), round_trip.typical(), kFirstBytes, is_shallow());
   } else if (limit_ < frame_bytes_ && follows_delay()) {
     pacer_.set_even_rate(limit_, delay_.base() + QueueDelay::kQueueMax);
   } else if (pacer_.is_on()) {

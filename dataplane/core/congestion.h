@@ -15,6 +15,9 @@
 // Behind a queue it then grows as CUBIC does (sections 4.2 and 4.3), and so shares a path with TCP.
 // Without one, its step doubles in each round trip, as in BBR's ProbeBW_UP.
 //
+// The window also sets how often the peer acknowledges (draft-ietf-quic-ack-frequency). A queue of
+// acknowledgements on a thin return path would look like the link's own, and cut the window.
+//
 // It is not BBR itself, which paces by the measured rate. On a short path, that rate and the
 // minimum round trip describe the hosts' schedulers more than the network.
 //
@@ -56,6 +59,14 @@ class CongestionWindow {
   bool is_on() const { return signals_ != Signals::kNone; }
   bool is_long_path() const { return is_long_path_; }
   std::uint64_t bytes() const { return window_; }
+  // How much of a stream may leave before a frame asks for an acknowledgement: at most a quarter of
+  // the window, so that it never runs empty. On a long path, the start needs many round trip
+  // samples, and a shallow buffer has no room for the frames that a rare acknowledgement releases.
+  std::uint64_t ack_interval_bytes() const {
+    if (!is_long_path_) return window_ / 4;
+    const std::uint64_t share = is_starting() ? 0 : is_shallow() ? limit_ / 32 : limit_ / 8;
+    return std::min(std::max(share, kAckFramesMin * frame_bytes_), limit_ / 4);
+  }
   // What senders need to have unresolved. Messages behind a lost one take longer. 0 on a short path
   // without loss, where the window says little about the rate.
   std::uint64_t backlog_bytes() const {
@@ -110,6 +121,9 @@ class CongestionWindow {
   void on_outage(Nanos now);
 
  private:
+  // For each acknowledgement on a long path. They then take about 1 % of the bytes, as TCP's do.
+  static constexpr std::uint64_t kAckFramesMin = 8;
+
   enum class Phase : std::uint8_t {
     kGrowing,
     kRecovering,  // for a round trip after a cut for loss
@@ -122,6 +136,7 @@ class CongestionWindow {
     std::uint64_t flight_max = 0, delivered = 0;
     Nanos shortest = kNever;
     std::uint32_t samples = 0;
+    std::uint32_t sampled_frames = 0;  // acknowledged together with those samples
   };
   // The state of growth since the latest cut.
   struct Growth {
@@ -133,11 +148,13 @@ class CongestionWindow {
 
   bool follows_delay() const { return signals_ == Signals::kPrecise && !is_long_path_; }
   bool is_starting() const { return growth_.peak == 0; }
+  bool is_shallow() const { return rounds_ < pace_until_; }  // the path's buffer
   // Three later frames reveal a lost one.
   std::uint64_t least_bytes() const { return 4 * frame_bytes_; }
   std::uint64_t used_bytes() const { return std::max(round_.flight_max, previous_flight_max_); }
 
   void update(const Acknowledgement& ack, RoundTrip& round_trip, Nanos now);
+  void maybe_end_start(std::uint32_t frames, const RoundTrip& round_trip);
   void end_round(RoundTrip& round_trip, Nanos now);
   void begin_round(std::uint64_t end, Nanos now);
   void expire_smallest(RoundTrip& round_trip, Nanos now);
@@ -164,9 +181,10 @@ class CongestionWindow {
   std::uint64_t urgent_bytes_ = 0;  // sent beyond the window or the pace, in this round
 
   Growth growth_;
-  double gain_ = 1;       // bytes of growth for each acknowledged byte
-  double remainder_ = 0;  // of growth, below one byte
-  Nanos used_at_;         // when a round last used half of the window
+  double gain_ = 1;          // bytes of growth for each acknowledged byte
+  double remainder_ = 0;     // of growth, below one byte
+  Nanos recent_round_trip_;  // smoothed over frames, however few acknowledgements they have
+  Nanos used_at_;            // when a round last used half of the window
 
   std::uint32_t loss_score_ = 0;  // rises while over 2 % of the frames are lost
   std::uint32_t rounds_since_loss_ = 8;

@@ -134,7 +134,7 @@ inline constexpr std::uint64_t kExtensionFullFrames = 1;   // fragments beside m
 inline constexpr std::uint64_t kExtensionDelayedAcks = 2;  // kFlagAckMayWait
 inline constexpr std::uint64_t kExtensions = kExtensionFullFrames | kExtensionDelayedAcks;
 
-// More frames follow at once, and the sender's window does not need an acknowledgement yet.
+// More frames follow soon, and the sender's window does not need an acknowledgement yet.
 inline constexpr std::uint8_t kFlagAckMayWait = 1;
 
 inline constexpr std::uint16_t kCloseTellsAll = 1;  // a reason

@@ -3,8 +3,8 @@
 // Timers, all run by on_time():
 //   hello       while connecting: hello_interval, doubling to 16 times or to the keepalive's
 //   ack delay   kAckDelay after an outcome arrived alone, unless a frame leaves before
-//   reply       LinkConfig::reply_wait after a request arrived, or kAckDelay after a frame with
-//               kFlagAckMayWait, unless a frame leaves before
+//   reply       LinkConfig::reply_wait after a request arrived, or stream_ack_delay() after a frame
+//               with kFlagAckMayWait, unless a frame leaves before
 //   loss        SentPackets::loss_time
 //   probe       probe timeout after the last frame that asks for an acknowledgement, doubling
 //   retry       of a priority whose messages the peer has no room for: SendStream::retry_time
@@ -24,7 +24,8 @@ namespace {
 
 constexpr std::size_t kHandshakesOut = 8;  // frames that wait to leave
 constexpr Nanos kRetryDelayMax = milliseconds(20);
-constexpr std::uint64_t kProofsMax = 1 << 16;  // in a session that does not come up
+constexpr Nanos kStreamAckDelayMax = milliseconds(25);  // RFC 9000's default max_ack_delay
+constexpr std::uint64_t kProofsMax = 1 << 16;           // in a session that does not come up
 // Pauses of this part of the time after which a silent peer is dead are forgiven.
 constexpr std::int64_t kPauseParts = 4;
 constexpr std::int64_t kProbesUntilDead = 8;  // so that random loss ends no session
@@ -179,13 +180,21 @@ Nanos Link::dead_after() const {
   return std::max(dead_after_, std::min(round_trip_.typical(), seconds(1)) * kProbesUntilDead);
 }
 
+// The longest that the acknowledgement of a frame with kFlagAckMayWait waits. On a long path, paced
+// frames are far apart, and one that asks follows within about a quarter of a round trip.
+Nanos Link::stream_ack_delay() const {
+  if (!congestion_.is_long_path()) return kAckDelay;
+  return std::min(round_trip_.typical() / 2, kStreamAckDelayMax);
+}
+
 // RFC 9002, section 6.2.1, but from the last word of the peer's and not from the last frame that
 // left: a peer that has no place for frames behind a lost one acknowledges none of them, and new
 // ones would put the probe off for ever. The timeout doubles (RFC 6298, section 5.5) for as long
 // as that leaves kProbesUntilDead probes before the session ends.
 Nanos Link::probe_deadline() const {
   if (sent_.count() == 0 || ping_due_) return kNever;
-  const Nanos timeout = round_trip_.probe_timeout() + kAckDelay;
+  const Nanos timeout =
+      round_trip_.probe_timeout() + (unasked_bytes_ != 0 ? stream_ack_delay() : kAckDelay);
   const Nanos backed_off = timeout * (std::int64_t{1} << std::min(probe_count_, 16u));
   const Nanos most =
       std::max({timeout, config_.keepalive_interval, dead_after_ / kProbesUntilDead});

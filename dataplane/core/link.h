@@ -244,6 +244,7 @@ class Link {
   }
   bool has_told_all() const;
   Nanos dead_after() const;
+  Nanos stream_ack_delay() const;
   Nanos probe_deadline() const;
   [[gnu::cold]] void send_probe();
   void expect_word(Nanos now);  // the peer owes us a sign of life
@@ -304,11 +305,13 @@ class Link {
   std::uint32_t detect_lost(Nanos now);
 
   // link_send.cc: frames out
-  std::uint32_t sendable() const {
-    const std::uint32_t ready = (lost_mask_ | new_mask_) & ~held_back_mask_ & open_mask_;
+  // Priorities whose messages wait for nothing but the congestion window and its pace.
+  std::uint32_t ready() const {
+    const std::uint32_t mask = (lost_mask_ | new_mask_) & ~held_back_mask_;
     // Lost messages go first, or none goes.
-    return repeats_left_ > 0 ? ready : ready & ~std::uint32_t{lost_mask_};
+    return repeats_left_ > 0 ? mask : mask & ~std::uint32_t{lost_mask_};
   }
+  std::uint32_t sendable() const { return ready() & open_mask_; }
   [[gnu::cold]] std::size_t write_session_frame(std::span<std::byte> out);
   std::size_t write_frame(Nanos now, std::span<std::byte> out);
   bool put_controls(FrameDraft& draft, SentPacket& packet, Nanos now);

@@ -193,7 +193,7 @@ void Link::note_asked(const FrameShape& shape, bool is_in_order, Nanos now) {
     sent_before_request_ = statistics_.messages_sent;
     if ((shape.header.flags & kFlagAckMayWait) != 0 && is_in_order && window_mask_ == 0 &&
         (!ack_due_ || reply_deadline_ != kNever)) {
-      reply_deadline_ = std::min(reply_deadline_, now + kAckDelay);
+      reply_deadline_ = std::min(reply_deadline_, now + stream_ack_delay());
     } else {
       // Heartbeats, which have priority 0, are not worth the wake-up for a timer.
       const bool is_exchange = config_.reply_wait > Nanos{} && shape.data_records == 1 &&

@@ -167,16 +167,18 @@ bool Link::put_controls(FrameDraft& draft, SentPacket& packet, Nanos now) {
   return offers;
 }
 
-// Only the sender knows that more frames follow. It asks four times in a window, so that the window
-// never runs empty. On a long path and between cards, the controller needs every round trip.
+// Only the sender knows that more frames follow. On a long path they may wait for the pacer, or for
+// the acknowledgement of an earlier frame. On a short path between cards, the controller needs
+// every round trip.
 [[gnu::always_inline]] inline bool Link::may_ack_wait(const SentPacket& packet, bool repeats) {
-  const std::uint64_t window = congestion_.is_on()
-                                   ? congestion_.bytes()
-                                   : std::uint64_t{config_.flight_frames_max} * path_frame_bytes_;
+  const std::uint64_t interval =
+      congestion_.is_on() ? congestion_.ack_interval_bytes()
+                          : std::uint64_t{config_.flight_frames_max} * path_frame_bytes_ / 4;
+  const bool is_followed =
+      congestion_.is_long_path() ? ready() != 0 : sendable() != 0 && !tells_waits_;
   unasked_bytes_ += packet.frame_bytes;
-  if (uses(kExtensionDelayedAcks) && !repeats && sendable() != 0 && sent_.has_room() &&
-      unasked_bytes_ < std::min(kUnaskedBytesMax, window / 4) && !congestion_.is_long_path() &&
-      !tells_waits_) {
+  if (uses(kExtensionDelayedAcks) && !repeats && is_followed && sent_.has_room() &&
+      unasked_bytes_ < std::min(kUnaskedBytesMax, interval)) {
     return true;
   }
   unasked_bytes_ = 0;

@@ -119,6 +119,49 @@ TEST(Paths, LateFramesAreNotSentAgain) {
     expect_filled({milliseconds(ms), 50, milliseconds(ms * 2), late}, 0.002);
 }
 
+// An acknowledgement for each frame would take a tenth of the forward rate.
+TEST(Paths, AThinReturnPathCostsLittleRate) {
+  struct Case {
+    Route route;
+    std::uint64_t return_kilobits;
+    Nanos return_buffer;
+  };
+  const Nanos buffer = milliseconds(30);
+  const Case cases[] = {
+      {{milliseconds(20), 50, buffer}, 2'500, milliseconds(100)},
+      {{milliseconds(20), 50, buffer}, 1'000, milliseconds(100)},
+      {{milliseconds(20), 50, buffer, {.loss_ppm = 10'000}}, 1'000, milliseconds(100)},
+      {{milliseconds(20), 50, milliseconds(5)}, 1'000, milliseconds(100)},
+      {{milliseconds(20), 30, buffer}, 500, milliseconds(20)},
+      {{milliseconds(20), 30, buffer}, 300, milliseconds(200)},
+      {{milliseconds(20), 5, buffer}, 250, milliseconds(200)},
+      {{milliseconds(2), 50, buffer}, 1'000, milliseconds(100)},
+      {{milliseconds(5), 500, buffer}, 5'000, milliseconds(50)},
+      {{milliseconds(80), 50}, 500, milliseconds(200)}};
+  for (const auto& [route, return_kilobits, return_buffer] : cases) {
+    for (const PortKind port : {PortKind::kUdp, PortKind::kNic}) {
+      for (const std::uint32_t message_bytes : {1'024u, 16'384u}) {
+        Transfer transfer(port, route);
+        transfer.wire.narrow_return(return_kilobits * 1'000, return_buffer);
+        transfer.start(message_bytes);
+        transfer.run(100);
+        EXPECT_GE(transfer.measure(200).used, 0.8)
+            << row_of(port).name << ", " << route << ", back " << return_kilobits << " kb/s, "
+            << message_bytes;
+      }
+    }
+  }
+}
+
+// The urgent messages are the only ones, so no frame follows theirs.
+TEST(Paths, ALoneMessageIsAcknowledgedAtOnce) {
+  Transfer transfer(PortKind::kUdp, {milliseconds(20), 50});
+  transfer.wire.send_urgent(milliseconds(50));
+  transfer.wire.run(seconds(5));
+  EXPECT_GE(transfer.wire.received(0).messages_received, 99u);
+  EXPECT_LE(transfer.wire.sent(0).smoothed_rtt.count, microseconds(20'500).count);
+}
+
 TEST(Paths, ADeepBufferStaysMostlyEmpty) {
   Transfer transfer(PortKind::kUdp, {milliseconds(10), 20, seconds(1)});
   transfer.start();

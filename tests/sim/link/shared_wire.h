@@ -1,6 +1,6 @@
 // Links from as many senders to as many receivers, whose frames all pass one wire and its queue.
-// Each sender has a port of its own, as fast as it likes. Acknowledgements return by themselves.
-// Virtual time; everything follows from the seed.
+// Each sender has a port of its own, as fast as it likes. Acknowledgements return by themselves,
+// unless narrow_return() is called. Virtual time; everything follows from the seed.
 #pragma once
 
 #include <algorithm>
@@ -63,6 +63,12 @@ class SharedWire {
       lane->port.change(latency / 2, options_.port_bits_per_second);
       lane->back.change(latency, options_.port_bits_per_second);
     }
+  }
+
+  // From now on, all frames of the receivers pass one more wire, with a queue of its own.
+  void narrow_return(std::uint64_t bits_per_second, Nanos queue_max) {
+    return_queue_max_ = queue_max;
+    return_wire_.emplace(prng_.fork(), Nanos{}, bits_per_second);
   }
 
   // From `delay` on, that link's sender always has one more message.
@@ -278,6 +284,11 @@ class SharedWire {
     if (now_ < lane.stream_time) lane.next = std::min(lane.next, lane.stream_time);
   }
 
+  void enter(SimulatedPath& wire, Nanos queue_max, std::unique_ptr<Buffer> frame) {
+    if (wire.queue(now_) > queue_max) return wire_.give_back(std::move(frame));
+    wire.send(std::move(frame), now_);
+  }
+
   void step(Nanos limit) {
     if (now_ >= urgent_time_) offer_urgent();
     Nanos next = std::min({limit, urgent_time_, wire_.next_arrival()});
@@ -286,21 +297,28 @@ class SharedWire {
       next = std::min(next, lanes_[i]->next);
     }
     if (tcp_) next = std::min(next, tcp_->next_time());
+    if (return_wire_) next = std::min(next, return_wire_->next_arrival());
     now_ = std::max(now_, next);
     if (tcp_) tcp_->run(wire_, options_.queue_max, now_);
     for (auto& lane : lanes_) {
       if (lane->next > now_) continue;
       while (lane->port.next_arrival() <= now_) {
         longest_queue_ = std::max(longest_queue_, wire_.queue(now_));
-        if (wire_.queue(now_) > options_.queue_max) {
-          wire_.give_back(lane->port.arrive());
-        } else {
-          wire_.send(lane->port.arrive(), now_);
-        }
+        enter(wire_, options_.queue_max, lane->port.arrive());
       }
       while (lane->back.next_arrival() <= now_) {
-        arrive(lane->sending_host, lane->sender, lane->back.arrive());
+        if (return_wire_) {
+          enter(*return_wire_, return_queue_max_, lane->back.arrive());
+        } else {
+          arrive(lane->sending_host, lane->sender, lane->back.arrive());
+        }
       }
+    }
+    while (return_wire_ && return_wire_->next_arrival() <= now_) {
+      auto buffer = return_wire_->arrive();
+      Lane& lane = *lanes_[buffer->owner];
+      arrive(lane.sending_host, lane.sender, std::move(buffer));
+      lane.next = now_;
     }
     while (wire_.next_arrival() <= now_) {
       auto buffer = wire_.arrive();
@@ -316,6 +334,8 @@ class SharedWire {
   Nanos now_ = seconds(1);
   SimulatedPath wire_;  // has all buffers
   std::vector<std::unique_ptr<Lane>> lanes_;
+  std::optional<SimulatedPath> return_wire_;
+  Nanos return_queue_max_ = kNever;
   std::optional<CubicFlow> tcp_;
   const std::vector<std::byte> urgent_payload_ = std::vector<std::byte>(64);
   Nanos urgent_time_ = kNever, urgent_interval_;
