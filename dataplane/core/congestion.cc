@@ -18,7 +18,8 @@ constexpr double kKeptMax = 0.9;
 
 constexpr Nanos kLongQueue = milliseconds(20);  // beyond a round trip; a busy CPU stays below it
 constexpr std::uint32_t kLateRoundsMax = 3, kMeasuringRounds = 2, kRoundsBetweenMeasuring = 32;
-constexpr std::uint32_t kPacedRounds = 1'024;  // in short bursts, after a cut for loss
+constexpr std::uint32_t kSparseAckRounds = 32;  // after a long queue
+constexpr std::uint32_t kPacedRounds = 1'024;   // in short bursts, after a cut for loss
 constexpr std::uint32_t kStartFrames = 8;  // of a round, to end the start (RFC 9406, section 4.3)
 constexpr Nanos kStartQueueMin = milliseconds(4);  // likewise
 // A window that doubles is twice what the path has just delivered. Its start ends a little above
@@ -42,6 +43,9 @@ double ratio(Nanos part, Nanos whole) {
 bool is_about(Nanos one, Nanos other) { return std::abs(ratio(one, other) - 1) < 1. / 32; }
 bool shows_queue(Nanos round_trip, Nanos smallest) {
   return round_trip - smallest > std::max(smallest / 16, QueueDelay::kQueueMin);
+}
+bool is_long_queue(Nanos round_trip, Nanos smallest) {
+  return round_trip > smallest * 2 + kLongQueue;
 }
 // Pacing keeps the first frames of a round out of the queue that the later ones build. So the start
 // would see it a round too late, with four times the path's bytes in flight.
@@ -134,6 +138,8 @@ void CongestionWindow::end_round(RoundTrip& round_trip, Nanos now) {
   const Nanos span = now - round_.began;
   delay_.on_delivered(round_.delivered, span);
   has_queue_ = shows_queue(round_.shortest, round_trip.smallest());
+  if (is_long_queue(round_trip.latest(), round_trip.smallest()))
+    sparse_acks_until_ = rounds_ + kSparseAckRounds;
   ++rounds_since_loss_;
   ++rounds_;
   switch (phase_) {
@@ -290,7 +296,7 @@ bool CongestionWindow::is_queue_foreign() {
 // the first kind goes away when the link sends less.
 bool CongestionWindow::maybe_measure(RoundTrip& round_trip, Nanos now) {
   const Nanos smallest = round_trip.smallest();
-  late_rounds_ = round_.shortest > smallest * 2 + kLongQueue ? late_rounds_ + 1 : 0;
+  late_rounds_ = is_long_queue(round_.shortest, smallest) ? late_rounds_ + 1 : 0;
   if (!(is_queue_foreign() && rounds_ >= measure_from_) && late_rounds_ < kLateRoundsMax) {
     if (now < smallest_expires_) return false;
     if (!shows_queue(round_trip.recent_smallest(), smallest) || used_bytes() < least_bytes()) {

@@ -59,11 +59,13 @@ class CongestionWindow {
   bool is_on() const { return signals_ != Signals::kNone; }
   bool is_long_path() const { return is_long_path_; }
   std::uint64_t bytes() const { return window_; }
-  // How much of a stream may leave before a frame asks for an acknowledgement: at most a quarter of
-  // the window, so that it never runs empty. On a long path, the start needs many round trip
-  // samples, and a shallow buffer has no room for the frames that a rare acknowledgement releases.
+  // How much of a stream may leave before a frame asks for an acknowledgement: a part of the
+  // window, so that it never runs empty. On a long path, the start needs many round trip samples,
+  // and a shallow buffer has no room for the frames that a rare acknowledgement releases.
   std::uint64_t ack_interval_bytes() const {
     if (!is_long_path_) return window_ / 4;
+    // A long queue may be on the return path, where the peer's own messages leave little room.
+    if (rounds_ < sparse_acks_until_) return limit_ / 3;
     const std::uint64_t share = is_starting() ? 0 : is_shallow() ? limit_ / 32 : limit_ / 8;
     return std::min(std::max(share, kAckFramesMin * frame_bytes_), limit_ / 4);
   }
@@ -200,7 +202,7 @@ class CongestionWindow {
     Nanos round_trip;
   } queue_sample_;
   std::uint64_t rounds_ = 0;
-  std::uint64_t measure_from_ = 0, pace_until_ = 0;  // in rounds
+  std::uint64_t measure_from_ = 0, pace_until_ = 0, sparse_acks_until_ = 0;  // in rounds
 
   QueueDelay delay_;
   Nanos queued_round_trip_;  // that began the latest kDraining or kMeasuring

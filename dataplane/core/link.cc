@@ -181,7 +181,7 @@ Nanos Link::dead_after() const {
 }
 
 // The longest that the acknowledgement of a frame with kFlagAckMayWait waits. On a long path, paced
-// frames are far apart, and one that asks follows within about a quarter of a round trip.
+// frames are far apart, and one that asks follows within about a third of a round trip.
 Nanos Link::stream_ack_delay() const {
   if (!congestion_.is_long_path()) return kAckDelay;
   return std::min(round_trip_.typical() / 2, kStreamAckDelayMax);

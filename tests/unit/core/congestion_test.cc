@@ -102,6 +102,16 @@ TEST(CongestionWindow, DoublesUpToItsMaximumWhileNoQueueShows) {
   EXPECT_EQ(sender.window.bytes(), kMost);
 }
 
+TEST(CongestionWindow, AsksForFewerAcknowledgementsForAWhileAfterALongQueue) {
+  Sender sender = far_sender();
+  EXPECT_EQ(sender.window.ack_interval_bytes(), 8 * kFrame);
+  sender.round({kFarBase, kFarBase * 3});
+  sender.rounds(20, kFarBase);
+  EXPECT_EQ(sender.window.ack_interval_bytes(), sender.window.bytes() / 3);
+  sender.rounds(20, kFarBase);
+  EXPECT_LE(sender.window.ack_interval_bytes(), sender.window.bytes() / 8);
+}
+
 TEST(CongestionWindow, IgnoresRandomLossButNotLastingLoss) {
   Sender sender = far_sender();
   EXPECT_EQ(sender.window.bytes(), 16 * CongestionWindow::kFirstBytes);
