@@ -43,7 +43,7 @@ def start(scene):
     cluster.kill(1)
     edit(cluster, lambda config: config["host"].update(group=grp.getgrgid(NOBODY).gr_name))
     cluster.start(1)
-    cluster.leader()
+    scene.ready(cluster.configs.values())
     return cluster
 
 
