@@ -99,7 +99,7 @@ class ReceivingPrograms {
   };
 
   explicit ReceivingPrograms(std::uint32_t count) : programs(count) {
-    for (std::uint16_t index = 0; index < programs.size(); ++index) {
+    for (std::uint16_t index = 0; index < static_cast<std::uint16_t>(count); ++index) {
       delivery->attach(index, programs[index]);
       for (std::uint32_t i = 0; i < kTypesEach; ++i) {
         bind({index}, MessageType{index * kTypesEach + i}, BindMode::kExclusive);
