@@ -159,12 +159,14 @@ std::span<const raft::Entry> RaftReplica::apply(std::span<const raft::Entry> ent
     apply_command(entry.index, entry.term, entry.payload(), true);
     if (is_stopped()) break;
     if (request_of_kind(entry, machine::Kind::kTakeDigest)) begin_digest();
+    follow_downtime();
     if (entry.term == raft_->term() && clock_term_ != entry.term) {
       clock_term_ = entry.term;
       // The time since the last reading counts, so that short terms do not stop the clock. But what
       // is longer than an election was a time without a leader.
       clock_base_ = machine_->cluster_time() +
-                    std::min(vitals_.since_clock(now_), config_.raft.election_timeout * 2);
+                    std::min({vitals_.since_clock(now_), now_ - time_.downtime_added_at,
+                              config_.raft.election_timeout * 2});
       if (durable::planted(durable::Bug::kClockBeginsAnew)) clock_base_ = {};
       clock_since_ = now_;
       clock_proposed_at_ = now_ - config_.clock_interval;

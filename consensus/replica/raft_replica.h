@@ -144,6 +144,7 @@ class RaftReplica final : public Replica {
 
   // raft_time.cc
   bool awaits_downtime() const;
+  void follow_downtime();
   void report_clock();
   void maybe_report_offset();
   void report_for_new_term(bool is_in_term);
@@ -304,8 +305,10 @@ class RaftReplica final : public Replica {
   struct {
     bool has_reached_term = false;  // since its start, it has applied an entry of a current term
     Nanos uptime;                   // the cluster's, in the previous pass
-    Nanos is_current_until;         // no outage before this is long enough to be counted
-    Term round_term;                // the one that it reports for, until that is settled
+    Nanos downtime;                 // the cluster's, after the last applied command
+    Nanos downtime_added_at;
+    Nanos is_current_until;  // no outage before this is long enough to be counted
+    Term round_term;         // the one that it reports for, until that is settled
     Nanos round_began_at;
     Nanos report_at, offset_at, absences_at;  // the earliest next proposals
   } time_;

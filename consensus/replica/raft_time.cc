@@ -33,6 +33,14 @@ bool RaftReplica::awaits_downtime() const {
   return !time_.has_reached_term || cluster().clocks.is_unsettled(raft_->term());
 }
 
+// New downtime covers all time up to now, so the next reading must not count any of it again.
+void RaftReplica::follow_downtime() {
+  const Nanos downtime = machine_->state().clock - machine_->cluster_time();
+  if (std::exchange(time_.downtime, downtime) == downtime) return;
+  clock_base_ = machine_->cluster_time();
+  clock_since_ = time_.downtime_added_at = now_;
+}
+
 void RaftReplica::report_clock() {
   const bool is_in_term =
       leader_ != kNoNode && raft_->log().term(machine_->applied()) == raft_->term();

@@ -12,8 +12,9 @@ constexpr Nanos kHour = seconds(3600), kDay = kHour * 24;
 // A lease keeps the clock running.
 class TimedCluster : public ReplicaCluster {
  public:
-  explicit TimedCluster(std::uint16_t nodes = 3, std::uint64_t seed = 1)
-      : ReplicaCluster(nodes, short_log(), seed) {
+  explicit TimedCluster(std::uint16_t nodes = 3, std::uint64_t seed = 1,
+                        const ReplicaConfig& config = short_log())
+      : ReplicaCluster(nodes, config, seed) {
     set_step(milliseconds(1));
     for (std::uint16_t node = 1; node <= nodes; ++node) ids.push_back(node);
     leader();
@@ -84,6 +85,38 @@ TEST(Downtime, CountsWhenAllNodesWereStoppedInTurn) {
     }
     cluster.skip(kHour);
     EXPECT_LE(cluster.come_up(cluster.ids), kUncountedMax) << seed;
+  }
+}
+
+// A leader with a slow disk applies its first entry together with the reports that settle its term.
+TEST(Downtime, TheElectionAfterAnOutageIsNotCountedTwice) {
+  for (const Nanos election_timeout : {milliseconds(150), seconds(1), seconds(3)}) {
+    for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+      ReplicaConfig config = short_log();
+      config.raft.election_timeout = election_timeout;
+      TimedCluster cluster(3, seed, config);
+      const Nanos uncounted_before = cluster.now() - cluster.state().clock;
+      cluster.set_all_paths({.round_trip = milliseconds(10)});
+      // Now all logs show the last reading as committed, so a start applies it at once.
+      for (const char* key : {"a", "b"}) cluster.told(1, machine::put(key, ""));
+      cluster.go_down_for(kHour);
+      for (const std::uint16_t node : cluster.ids) cluster.start(node);
+      std::uint16_t candidate = 0;
+      const auto campaigns = [&](std::uint16_t node) {
+        candidate = node;
+        return cluster.replica(node).raft().role() == raft::Role::kCandidate;
+      };
+      cluster.run_until([&] { return std::ranges::any_of(cluster.ids, campaigns); }, "a candidate");
+      cluster.run_for(milliseconds(4));  // its own vote is stored, and the others' are in flight
+      cluster.stall_disk(candidate, true);
+      cluster.run_for(milliseconds(static_cast<std::int64_t>(seed * 30)));
+      cluster.stall_disk(candidate, false);
+      cluster.run_for(seconds(3));
+      const Nanos uncounted = cluster.now() - cluster.state().clock - uncounted_before;
+      EXPECT_GE(uncounted, machine::kDowntimeMargin - config.clock_interval * 2)
+          << election_timeout.count << " ns, seed " << seed;
+      EXPECT_LE(uncounted, kUncountedMax);
+    }
   }
 }
 
