@@ -1,6 +1,8 @@
 // A follower of topics, of dead letters, or of results. It has a cursor in each stream that
 // matches, and reads there while its queue has room. Events of live topics come as notes.
 #include <algorithm>
+#include <charconv>
+#include <optional>
 #include <utility>
 
 #include "consensus/agent/agent.h"
@@ -39,6 +41,7 @@ class Follower : public Hearer {
     auto error = list_streams(agent(), prefix_, list_end(), deadline, [&](const auto& item) {
       if (is_wanted(text_in(item.name))) found.emplace(text_in(item.name), item.last);
     });
+    const bool has_mark = error == DIST_AGENT_OK && how.kind == DIST_AGENT_TOPIC && !name_.empty();
     if (error == DIST_AGENT_UNSUPPORTED) error = DIST_AGENT_OK;  // live topics need no streams
     if (found.size() > kCursorsMax) return fail(DIST_AGENT_FULL, too_many());
     if (error == DIST_AGENT_OK && how.from == DIST_AGENT_FROM_POSITION && name_.empty()) {
@@ -46,9 +49,11 @@ class Follower : public Hearer {
       for (const auto& stream : found) last = std::max(last, stream.second);
       if (how.at > last + 1) return fail_ahead(stream_words(pattern_), how.at, last);
     }
+    if (has_mark) error = read_mark(deadline);
     for (auto at = found.begin(); error == DIST_AGENT_OK && at != found.end(); ++at) {
       error = place(at->first, at->second, how, deadline);
     }
+    if (has_mark && error == DIST_AGENT_OK) error = write_mark(deadline);
     if (error != DIST_AGENT_OK) return error;
     if (prefix_ != pattern_) list_later();
     read_from_here();
@@ -143,12 +148,46 @@ class Follower : public Hearer {
     cursor.stream = machine::StreamId{look.answer().value};
     if (const auto error = find_start(line(), stream, how, last, deadline, cursor.next))
       return error;
+    if (how.from == DIST_AGENT_FROM_NOW && mark_ && cursor.stream > *mark_) cursor.next = 1;
     if (name_.empty()) return DIST_AGENT_OK;
     const Reply reply = line().ask(entering(stream, cursor.next), deadline);
     if (!reply.ok()) return reply.fail(stream_words(stream));
     cursor.next = cursor.saved = reply.answer().value;
     cursor.is_entered = true;
     return DIST_AGENT_OK;
+  }
+
+  // ---- topics that were made while a named follower was away ----
+
+  // Such a topic has no position for the follower, and "from now" would skip its events. Stream ids
+  // only grow, so it is recognized by an id above the mark: the highest one at the previous start.
+  std::string mark_key() const { return join(kFollowerMarks, pattern_.substr(2), " ", name_); }
+
+  dist_agent_error_t read_mark(Nanos deadline) {
+    const std::string key = mark_key();
+    const Reply reply =
+        line().ask({.request = {.kind = Kind::kGet, .key = bytes_in(key)}}, deadline);
+    if (reply.error == DIST_REGISTRY_NOT_FOUND) return DIST_AGENT_OK;
+    if (!reply.ok()) return reply.fail(stream_words(pattern_));
+    machine::KeyItem item;
+    const std::string_view text = reply.reader().take(item) ? text_in(item.value) : "";
+    machine::StreamId id;
+    if (std::from_chars(text.data(), text.data() + text.size(), id.value).ec == std::errc{})
+      mark_ = id;
+    return DIST_AGENT_OK;
+  }
+
+  // A follower of one existing topic needs no mark: its position lasts as long as the topic.
+  dist_agent_error_t write_mark(Nanos deadline) {
+    if (!mark_ && prefix_ == pattern_ && !cursors_.empty()) return DIST_AGENT_OK;
+    machine::StreamId newest = mark_.value_or(machine::StreamId{});
+    for (const auto& [stream, at] : cursors_) newest = std::max(newest, at->cursor.stream);
+    if (mark_ == newest) return DIST_AGENT_OK;
+    const std::string key = mark_key(), value = std::to_string(newest.value);
+    const Reply reply = line().ask(
+        {.request = {.kind = Kind::kPut, .key = bytes_in(key), .value = bytes_in(value)}},
+        deadline);
+    return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(pattern_));
   }
 
   // ---- streams that come later, and those that go ----
@@ -328,10 +367,11 @@ class Follower : public Hearer {
   const std::string prefix_;  // of all streams that match
   std::string key_;           // in the directory
   std::map<std::string, At> cursors_;
-  std::uint64_t listing_ = 0;    // counts the lists of a pattern's streams
-  std::size_t listed_ = 0;       // by the present one, so far
-  std::deque<At> resting_;       // until the queue has room
-  bool is_catching_up_ = false;  // in one stream at a time
+  std::optional<machine::StreamId> mark_;  // as the previous start has left it
+  std::uint64_t listing_ = 0;              // counts the lists of a pattern's streams
+  std::size_t listed_ = 0;                 // by the present one, so far
+  std::deque<At> resting_;                 // until the queue has room
+  bool is_catching_up_ = false;            // in one stream at a time
 };
 
 // Its stream goes with it, or by its age if the program is killed.

@@ -48,7 +48,7 @@ class Asker {
       return may_use_for_gateway(Right::kPublish, key.substr(kGatewayKeys.size()));
     if (is_under(kAgentNames)) return permit_.may_be(key);
     if (is_under(kAgentServices) || is_under(kAgentLeaders)) return may(Right::kServe, key);
-    if (is_under(kAgentPatterns)) return may(Right::kFollow, key);
+    if (is_under(kAgentPatterns) || is_under(kFollowerMarks)) return may(Right::kFollow, key);
     return !key.starts_with(kAgentKeys) && !key.starts_with(kOwnerKeys);
   }
 
@@ -177,7 +177,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kDelete:
       if (request.has(machine::kOfRange)) {
         return !reaches(request, kAgentKeys) && !reaches(request, kAgentLeaders) &&
-               !reaches(request, kOwnerKeys) &&
+               !reaches(request, kOwnerKeys) && !reaches(request, kFollowerMarks) &&
                (!reaches(request, kGatewayKeys) || asker.may_use_for_gateway(Right::kPublish, ""));
       }
       return asker.may_write(text_in(request.key)) || asker.may_withdraw(text_in(request.key));

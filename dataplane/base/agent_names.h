@@ -14,6 +14,8 @@ inline constexpr std::string_view kAgentNames = "ringroad/agents/name/";
 inline constexpr std::string_view kAgentServices = "ringroad/agents/serves/";
 inline constexpr std::string_view kAgentPatterns = "ringroad/agents/follows/";
 inline constexpr std::string_view kAgentLeaders = "ringroad/leaders/";
+// Followed by "PATTERN NAME": the newest topic that this named follower has seen at a start.
+inline constexpr std::string_view kFollowerMarks = "ringroad/followers/";
 // Of an agent that has asked for no name.
 inline constexpr std::string_view kRandomNamePrefix = "agent-";
 // The ordered log of dist_net_propose(), as agents see it.

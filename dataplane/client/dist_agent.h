@@ -298,6 +298,7 @@ typedef struct {
   const char* follower; /* NULL, or a name whose position is kept. That comes before `from` */
 } dist_agent_follow_t;
 /* Follows the topics that match, also those that come later. `how` NULL: topics, from now on.
+ * A named follower also gets all events of the topics that were made while it was away.
  * DIST_AGENT_NOT_FOUND: the position lies beyond the next one of each topic, as after a restore. A
  * new named follower begins with the next event then. */
 DIST_NET_API dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const char* pattern,

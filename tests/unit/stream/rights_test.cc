@@ -21,11 +21,14 @@ TEST(Rights, APatternNeedsARuleForAllThatItMatches) {
   for (const char* const pattern : {"prices.gold", "prices.*", "time"}) {
     EXPECT_TRUE(may(put("ringroad/agents/follows/" + std::string(pattern) + " ann 7", "")))
         << pattern;
+    EXPECT_TRUE(may(put("ringroad/followers/" + std::string(pattern) + " audit", ""))) << pattern;
   }
   for (const char* const pattern : {"prices.>", "prices", "*.gold", ">", "prices.gold.bid"}) {
     EXPECT_FALSE(may(put("ringroad/agents/follows/" + std::string(pattern) + " ann 7", "")))
         << pattern;
+    EXPECT_FALSE(may(erase("ringroad/followers/" + std::string(pattern) + " audit"))) << pattern;
   }
+  EXPECT_FALSE(may(erase_range("ringroad/followers/", "ringroad/followers0")));
   EXPECT_TRUE(may(read_stream("t/time", 1), "user:bob"));
   EXPECT_FALSE(may(read_stream("t/prices.gold", 1), "user:bob"));
 }
