@@ -15,7 +15,7 @@ control_core_lib = static_library('ringroad_control_core',
   'core/handshake_stream.cc', 'core/leader_choice.cc', 'core/membership_policy.cc',
   'core/node_record.cc', 'core/node_table.cc', 'core/partition.cc', 'core/peer_book.cc',
   'core/phi_accrual.cc', 'core/problems.cc', 'core/rates.cc', 'core/trace_book.cc',
-  'core/disagreement.cc', 'core/problem_texts.cc', 'core/stream_trouble.cc',
+  'core/disagreement.cc', 'core/link_problems.cc', 'core/problem_texts.cc', 'core/stream_trouble.cc',
   'core/clock_skew.cc', 'core/table_problems.cc', 'core/trace_message.cc',
   # Apart, to be fully optimized: the tables of 64 nodes take a tenth of a second even so.
   link_with: static_library('ringroad_balance_tables', 'core/balance_tables.cc',
