@@ -51,6 +51,13 @@ class LinkFinder : ProblemFinder {
               link.waiting_looks);
       }
     }
+    for (const SilentPath& path : local_.silent_paths) {
+      silent_path(self, path.peers,
+                  absl::StrCat(describe(path),
+                               "; fix: check that port's cable, switch, route and "
+                               "firewall at both ends, and endpoints/",
+                               path.index, " in /cluster_nodes"));
+    }
   }
 
   void find_remote(const NodeEntry& node) {
@@ -70,9 +77,33 @@ class LinkFinder : ProblemFinder {
         link_down(node.node, peer.node, std::nullopt);
       }
     }
+    find_silent_paths(node);
   }
 
  private:
+  // Both ends notice a silent path. This node reports its own, and else the lower end does.
+  void find_silent_paths(const NodeEntry& node) {
+    std::uint64_t peers = node.record.silent_paths & ~node_bit(table_.self());
+    for (const NodeEntry& peer : table_.nodes()) {
+      const bool is_told = peer.node < node.node && peer.link_up && peer.is_fresh(now_) &&
+                           has_node(peer.record.silent_paths, node.node);
+      if (is_told) peers &= ~node_bit(peer.node);
+    }
+    if (peers == 0) return;
+    silent_path(node.node, peers,
+                absl::StrCat("one of its two paths to ", describe_nodes(peers),
+                             " is silent, and no spare is left; fix: check the network of the "
+                             "port that `link show` names there"));
+  }
+
+  void silent_path(NodeId node, std::uint64_t peers, const std::string& text) {
+    const NodeId first = lowest_node(peers);
+    Problem& problem = add(kWarning, kLink, node, first, text,
+                           {show_link(node, first), at_node("port show", node)});
+    problem.name = "path_silent";
+    problem.concerned = peers;
+  }
+
   bool is_down(NodeId node) const {
     const NodeEntry* entry = table_.find(node);
     return entry != nullptr && entry->state == NodeState::kDown;

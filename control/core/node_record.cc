@@ -36,6 +36,7 @@ void for_each_member(auto& record, auto&& take) {
   take(Field::kIssuer, record.issuer);
   take(Field::kSettings, record.settings);
   take(Field::kClock, record.clock_seconds);
+  take(Field::kSilentPaths, record.silent_paths);
 }
 
 // ---- layouts ----
@@ -276,6 +277,7 @@ bool read_field(NodeId node, Field field, std::span<const std::byte> value, Node
   });
   // No node has a link to itself.
   record.hears &= ~node_bit(node);
+  record.silent_paths &= ~node_bit(node);
   if (record.summary) {
     record.summary->node = node;
     record.summary->links_up &= ~node_bit(node);

@@ -47,6 +47,7 @@ enum class Field : std::uint8_t {
   kSettings,
   kIssuer,
   kClock,
+  kSilentPaths,
 };
 
 struct MemberEndpoint {
@@ -113,6 +114,7 @@ struct NodeRecord {
   // is 2 plus the number of authorities above its own.
   std::uint8_t issuer = 0;
   std::uint32_t clock_seconds = 0;  // its time of day, since 1970
+  std::uint64_t silent_paths = 0;   // peers to which one of two paths is silent; node_bit()
 
   bool can_issue() const { return issuer >= 2; }
 };
@@ -121,8 +123,8 @@ struct NodeRecord {
 bool is_label(std::string_view text);
 
 // Invariant: the texts are labels, and the balance has at most kOrdersToldMax orders. The result
-// fits a message: the settings and the clock are left out if nearly all other fields have their
-// largest size.
+// fits a message: the settings, the clock and the silent paths are left out if nearly all other
+// fields have their largest size.
 std::vector<std::byte> encode(const NodeRecord& record);
 // Nothing if a field is cut off.
 std::optional<NodeRecord> decode_record(NodeId node, std::span<const std::byte> fields);

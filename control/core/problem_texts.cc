@@ -44,6 +44,18 @@ std::string describe(const PortFault& fault, Nanos now) {
   return silence + ": no peer runs, or packets do not pass the card or the network";
 }
 
+std::string describe(const SilentPath& path) {
+  return absl::StrCat("the path from port ", path.index, " to ", describe_nodes(path.peers),
+                      " is silent for ", describe_age(path.silence),
+                      ": messages take the other path, and no spare is left");
+}
+
+std::uint64_t silent_peers(const std::vector<SilentPath>& paths) {
+  std::uint64_t peers = 0;
+  for (const SilentPath& path : paths) peers |= path.peers;
+  return peers;
+}
+
 std::vector<std::string> describe(const ConfigGaps& gaps) {
   std::vector<std::string> sentences;
   if (!gaps.file_fault.empty()) {

@@ -45,6 +45,15 @@ struct PortFault {
 };
 std::string describe(const PortFault& fault, Nanos now);  // without the node's name
 
+// The path of one port gets no replies from these peers, while their links are up on the other.
+struct SilentPath {
+  std::size_t index = 0;  // of the port, and of each peer's endpoint
+  std::uint64_t peers = 0;
+  Nanos silence;  // the shortest among them
+};
+std::string describe(const SilentPath& path);  // without the node's name and the fix
+std::uint64_t silent_peers(const std::vector<SilentPath>& paths);
+
 struct Problem {
   ProblemSeverity severity = ProblemSeverity::kWarning;
   ProblemSubject subject = ProblemSubject::kNode;
@@ -105,6 +114,7 @@ struct LocalFacts {
   bool port_up = true;  // at least one
   Nanos port_since;
   std::vector<PortFault> port_faults;
+  std::vector<SilentPath> silent_paths;
   std::uint32_t buffers = 0, buffers_free = 0;
   bool consensus_stopped = false, consensus_wants_room = false;
   StopCause stop_cause = StopCause::kDisk;

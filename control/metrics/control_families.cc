@@ -166,6 +166,7 @@ void add_problems(const MetricsSnapshot& snapshot, FamilyList& families) {
   for (const auto& [problem, name] : kProblems) {
     families.add((snapshot.problems & problem) != 0, {{"problem", name}});
   }
+  families.add(snapshot.has_silent_path, {{"problem", "path_silent"}});
   for (std::size_t i = 0; i < kDisagreementNames.size(); ++i) {
     families.add((snapshot.disagreements >> i & 1) != 0, {{"problem", kDisagreementNames[i]}});
   }

@@ -102,12 +102,31 @@ bool explains(const Problem& problem, NodeId self, const NodeReport::LinkRow& li
   const bool is_up = link.state == LinkState::kUp;
   if (problem.subject == ProblemSubject::kLink) {
     const bool is_partition = problem.peer == kNoNode && !is_up;
-    const bool is_ours = problem.node == self && (problem.peer == link.peer || is_partition);
+    const bool is_named = problem.peer == link.peer || has_node(problem.concerned, link.peer);
+    const bool is_ours = problem.node == self && (is_named || is_partition);
     return is_ours ||
            (problem.node == link.peer && (problem.peer == kNoNode || problem.peer == self));
   }
   if (problem.subject == ProblemSubject::kPort) return problem.node == self && !is_up;
   return problem.subject == ProblemSubject::kProgram && problem.node == link.peer;
+}
+
+// Empty unless both paths to the peer are tested.
+Json paths_json(const NodeReport::LinkRow& link, const PeerConfig* peer) {
+  Json paths = Json::array();
+  if (!link.has_echoes || peer == nullptr || !peer->second_address) return paths;
+  for (const IpAddress& address : {link.address, *peer->second_address}) {
+    const std::size_t index = paths.size();
+    const std::uint32_t silence = link.path_silent_seconds[index];
+    const bool is_in_use = link.is_at_second == (index == 1);
+    paths.push_back({{"port_index", index},
+                     {"address", to_string(address)},
+                     {"state", silence != 0 ? "silent"
+                               : is_in_use  ? "in use"
+                                            : "spare"},
+                     {"silent_seconds", silence != 0 ? Json(silence) : Json(nullptr)}});
+  }
+  return paths;
 }
 
 // Problems that hide links, ports and programs. There are none while the dataplane moves.
@@ -158,6 +177,7 @@ Json link_json(const NodeModel& state, const NodeReport::LinkRow& link, const Pr
           {"frame_bytes_max", bytes_or_null(link.frame_bytes_max)},
           {"peer_frame_bytes_max", bytes_or_null(link.peer_frame_bytes_max)},
           {"path_frame_bytes", bytes_or_null(link.path_frame_bytes)},
+          {"paths", paths_json(link, peer)},
           {"round_trip_seconds", measured(counts.smoothed_rtt)},
           {"round_trip_smallest_seconds", measured(counts.smallest_rtt)},
           {"round_trip_p50_seconds", quantile(0.5)},
@@ -628,6 +648,7 @@ std::vector<std::string> warnings(const NodeModel& state) {
   }
   for (const PortFault& fault : state.port_faults())
     texts.push_back(describe(fault, state.report().time));
+  for (const SilentPath& path : state.silent_paths()) texts.push_back(describe(path));
   return texts;
 }
 

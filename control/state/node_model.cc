@@ -110,14 +110,6 @@ std::uint64_t address_claims(const NodeReport& report) {
          report.stack.drops[static_cast<std::size_t>(DropReason::kNdpConflict)];
 }
 
-// What a port has received in its own VLAN. A report has only the sum of both ports' drops, so
-// with two ports all packets count.
-std::uint64_t packets_taken(const NodeReport& report, std::size_t port) {
-  const std::uint64_t all = report.ports[port].statistics.packets_received;
-  const std::uint64_t foreign = report.stack.drops[static_cast<std::size_t>(DropReason::kVlan)];
-  return report.port_count == 1 ? all - std::min(all, foreign) : all;
-}
-
 // A stopped replica compares nothing, so its last findings would never clear.
 std::optional<ConsensusCounts::Agreement> agreement_to_report(const ConsensusCounts& consensus) {
   if (!consensus.is_here) return std::nullopt;
@@ -321,56 +313,6 @@ void NodeModel::tick_applications(Nanos elapsed) {
   }
 }
 
-void NodeModel::tick_ports(Nanos elapsed) {
-  for (std::size_t i = 0; i < report_->present_ports().size(); ++i) {
-    const PortStatistics& before = ticked_report_->ports[i].statistics;
-    const PortStatistics& after = report_->ports[i].statistics;
-    port_rates_[i] = {
-        .packets_sent = rate_between(before.packets_sent, after.packets_sent, elapsed),
-        .packets_received = rate_between(before.packets_received, after.packets_received, elapsed),
-        .bytes_sent = rate_between(before.bytes_sent, after.bytes_sent, elapsed),
-        .bytes_received = rate_between(before.bytes_received, after.bytes_received, elapsed)};
-    PortSilence& silence = port_silences_[i];
-    if (!report_->ports[i].is_up ||
-        packets_taken(*report_, i) != packets_taken(*ticked_report_, i)) {
-      silence = {};
-    } else if (after.packets_sent > before.packets_sent ||
-               after.send_ring_full > before.send_ring_full) {
-      if (silence.sending_ticks++ == 0) silence.since = ticked_report_->time;
-      silence.packets_sent += after.packets_sent - before.packets_sent;
-    }
-  }
-}
-
-std::vector<PortFault> NodeModel::port_faults() const {
-  constexpr int kTicksUntilSilent = 5;
-  std::vector<PortFault> faults;
-  if (!report_->is_any_port_up()) return faults;
-  for (std::size_t i = 0; i < std::min(report_->present_ports().size(), config_.ports.size());
-       ++i) {
-    const NodeReport::PortRow& port = report_->ports[i];
-    const PortSilence& silence = port_silences_[i];
-    // Peers may answer on the other port. And only a card stops receiving by itself: on other
-    // ports that once received, silence means that the peers have gone.
-    const bool is_suspect =
-        packets_taken(*report_, i) == 0 || (config_.ports[i].is_pci_card() && links_up() == 0);
-    // A node without peers sends beacons, and expects no answer.
-    const bool is_silent =
-        is_suspect && report_->link_count != 0 && silence.sending_ticks >= kTicksUntilSilent;
-    if (!port.is_up) {
-      faults.push_back({.index = i, .since = port.since});
-    } else if (is_silent) {
-      faults.push_back(
-          {.index = i,
-           .is_silent = true,
-           .since = silence.since,
-           .packets_sent = silence.packets_sent,
-           .of_other_vlans = port.statistics.packets_received - packets_taken(*report_, i)});
-    }
-  }
-  return faults;
-}
-
 void NodeModel::tick_loops(Nanos elapsed) {
   for (std::size_t i = 0; i < report_->present_loops().size(); ++i) {
     const LoopReport& before = ticked_report_->loops[i];
@@ -448,6 +390,7 @@ void NodeModel::update_own_record(Nanos now) {
   own.told = now;
   own.told_by = own.node;
   own.record.summary = summary(now);
+  own.record.silent_paths = silent_peers(silent_paths());
   const ConsensusTrouble figures = trouble();
   const bool has_figures = figures.problems != 0 || figures.arriving_bytes_total != 0;
   own.record.trouble = has_figures ? std::optional(figures) : std::nullopt;
@@ -555,6 +498,7 @@ LocalFacts NodeModel::local_facts() const {
   if (!has_report_) return facts;
   facts.port_up = report_->is_any_port_up();
   facts.port_faults = port_faults();
+  facts.silent_paths = silent_paths();
   facts.port_since = report_->ports_since();
   facts.buffers = report_->buffers;
   facts.buffers_free = report_->buffers_free;

@@ -138,6 +138,7 @@ class NodeModel {
 
   const LinkRates& link_rates(NodeId peer) const { return link_rates_[peer.value]; }
   std::vector<PortFault> port_faults() const;  // none while all ports are down
+  std::vector<SilentPath> silent_paths() const;
   const PortRates& port_rates(std::size_t port) const { return port_rates_[port]; }
   const LoopRates& loop_rates(std::size_t loop) const { return loop_rates_[loop]; }
   ProgramRates program_rates(std::uint32_t application_id) const;

@@ -78,6 +78,12 @@
 // machines may run as it. The header alone counts, and a control process' beacon fills the rest
 // (control/core/beacon.h), without records and trailer. UDP's checksum covers it.
 //
+// A frame of kind echo tests one of two paths, and is sent only with kExtensionEchoes. It has one
+// ping record, names both session numbers, and counts as no packet: the place of its packet number
+// holds an Echo. A request is answered on the path that it came by. Like a hello it is never
+// encrypted, and changes nothing in the session. Who sees the wire can only hide a silent path, or
+// make one seem silent by dropping echoes.
+//
 // `flags` are marks in the low 4 bits (core/message.h). A message that is marked to go in a line
 // has the index of its sender above them, and stands in a record of its own. So does each one
 // behind it that goes to the same program, until the line ends (core/receiver_gates.h).
@@ -102,7 +108,15 @@ namespace ringroad {
 
 inline constexpr std::uint8_t kFrameVersion = 1;
 
-enum class FrameKind : std::uint8_t { kHello = 1, kData = 2, kHandshake = 3, kBeacon = 4 };
+enum class FrameKind : std::uint8_t {
+  kHello = 1,
+  kData = 2,
+  kHandshake = 3,
+  kBeacon = 4,
+  kEcho = 5
+};
+
+enum class Echo : std::uint8_t { kRequest = 1, kReply = 2 };
 
 enum class RecordKind : std::uint8_t {
   kMessage = 1,
@@ -133,6 +147,8 @@ inline constexpr std::uint64_t kHelloNoSecret = 1;  // it has none yet
 inline constexpr std::uint64_t kExtensionFullFrames = 1;   // fragments beside messages, and padding
 inline constexpr std::uint64_t kExtensionDelayedAcks = 2;  // kFlagAckMayWait
 inline constexpr std::uint64_t kExtensions = kExtensionFullFrames | kExtensionDelayedAcks;
+// Frames of kind echo. Only an end that has two ports, and two endpoints of its peer, offers it.
+inline constexpr std::uint64_t kExtensionEchoes = 4;
 
 // More frames follow soon, and the sender's window does not need an acknowledgement yet.
 inline constexpr std::uint8_t kFlagAckMayWait = 1;

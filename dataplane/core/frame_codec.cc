@@ -89,7 +89,8 @@ FrameError check_header(std::span<const std::byte> frame, const FrameLimits& lim
   if (header.version != kFrameVersion) return FrameError::kVersion;
   if (header.kind < static_cast<std::uint8_t>(FrameKind::kHello) ||
       header.kind > static_cast<std::uint8_t>(FrameKind::kHandshake)) {
-    return FrameError::kKind;
+    const bool is_echo = header.kind == static_cast<std::uint8_t>(FrameKind::kEcho);
+    if (!is_echo || (limits.extensions & kExtensionEchoes) == 0) return FrameError::kKind;
   }
   if (header.lane != limits.lane || !is_offered(header, limits.extensions))
     return FrameError::kVersion;

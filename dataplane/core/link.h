@@ -179,6 +179,10 @@ class Link {
   // Frames take another way from now on: asks at once for what may have got lost on the old one. If
   // nothing is under way, it sends a word, so that the peer sees the new way.
   void on_new_way();
+  // Whether both ends of this session answer echoes.
+  bool has_echoes() const { return is_up() && uses(kExtensionEchoes); }
+  // Writes a frame for a path of the caller's choice, and returns its size. Needs has_echoes().
+  [[gnu::cold]] std::size_t write_echo(Echo echo, std::span<std::byte> out);
 
   LinkState state() const { return state_; }
   Backpressure backpressure(Priority priority) const;
@@ -276,6 +280,7 @@ class Link {
   [[gnu::cold]] std::size_t write_handshake(std::span<std::byte> out);
   [[gnu::cold]] FrameError on_handshake(const FrameHeader& header, const ReceivedFrame& frame,
                                         Nanos now);
+  [[gnu::cold]] FrameError on_echo(const FrameHeader& header, const ReceivedFrame& frame);
   FrameHeader data_header(SessionId peer, std::uint64_t packet_number) const;
   std::size_t finish_frame(FrameDraft& draft, std::span<std::byte> out, FrameHeader& header,
                            FrameSeal& seal);

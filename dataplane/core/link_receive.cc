@@ -30,15 +30,15 @@ const std::byte* behind_controls(const std::byte* at, const std::byte* end) {
 
 }  // namespace
 
-// Checks and opens a frame. Processes hellos and handshakes.
+// Checks and opens a frame. Processes hellos, handshakes and echoes.
 [[gnu::always_inline]] inline FrameError Link::open_frame(const ReceivedFrame& frame, Nanos now,
                                                           FrameShape& shape) {
   const FrameHeader& header = shape.header;
   FrameError error = check_header(frame.bytes, frame_limits_, shape.header);
   if (error != FrameError::kNone) return error;
   const auto kind = static_cast<FrameKind>(header.kind);
-  if (kind == FrameKind::kHandshake) [[unlikely]]
-    return on_handshake(header, frame, now);
+  if (kind >= FrameKind::kHandshake) [[unlikely]]
+    return kind == FrameKind::kEcho ? on_echo(header, frame) : on_handshake(header, frame, now);
   const bool is_hello = kind == FrameKind::kHello;
   const FrameSession session = is_hello ? FrameSession::kNone : session_of(header);
   FrameSeal* seal = &checksum_;
@@ -101,7 +101,7 @@ const std::byte* behind_controls(const std::byte* at, const std::byte* end) {
     frame.disposition = FrameDisposition::kDone;
     frame.error = open_frame(frame, now, in.shape);
     const auto kind = static_cast<FrameKind>(in.shape.header.kind);
-    if (frame.error != FrameError::kNone || kind == FrameKind::kHandshake) break;
+    if (frame.error != FrameError::kNone || kind >= FrameKind::kHandshake) break;
     ++statistics_.frames_received;
     statistics_.frame_bytes_received += frame.bytes.size();
     if (kind == FrameKind::kHello) break;

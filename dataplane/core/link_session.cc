@@ -400,4 +400,34 @@ FrameError Link::on_handshake(const FrameHeader& header, const ReceivedFrame& fr
   return FrameError::kNone;
 }
 
+// ---- echoes ----
+
+// An echo has no packet number. On a path with another delay it would overtake the session's
+// frames, which would seem lost, or fall out of the window for duplicates.
+std::size_t Link::write_echo(Echo echo, std::span<std::byte> out) {
+  RR_CHECK(has_echoes());
+  FrameHeader header = data_header(peer_session_, static_cast<std::uint64_t>(echo));
+  header.kind = static_cast<std::uint8_t>(FrameKind::kEcho);
+  FrameDraft draft(checksum_.place(out.data()), config_.frame_bytes_max, checksum_.trailer_bytes());
+  draft.add(PingRecord{});
+  frame_reader_ = FrameReader::kThisCore;
+  return finish_frame(draft, out, header, checksum_);
+}
+
+FrameError Link::on_echo(const FrameHeader& header, const ReceivedFrame& frame) {
+  if (header.key_epoch != 0) return FrameError::kVersion;
+  if (header.record_slots != 1 || frame.bytes.size() != kFrameBytesMin) return FrameError::kLengths;
+  if (session_of(header) != FrameSession::kPresent) return FrameError::kSession;
+  const FrameError error = checksum_.open(frame.bytes);
+  if (error != FrameError::kNone) return error;
+  const bool is_request = header.packet_number == static_cast<std::uint64_t>(Echo::kRequest);
+  if (!is_request && header.packet_number != static_cast<std::uint64_t>(Echo::kReply)) {
+    return FrameError::kRecord;
+  }
+  ++statistics_.frames_received;
+  statistics_.frame_bytes_received += frame.bytes.size();
+  sink_.on_echo(config_.peer, is_request ? Echo::kRequest : Echo::kReply);
+  return FrameError::kNone;
+}
+
 }  // namespace ringroad

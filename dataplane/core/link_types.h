@@ -178,6 +178,8 @@ class LinkSink {
   virtual void on_link_state(NodeId peer, LinkState state) = 0;
   // From the peer's control process, for ours. Anybody who sees the wire can have sent it.
   virtual void on_handshake(NodeId /*peer*/, std::span<const std::byte> /*bytes*/) {}
+  // An echo of the present session has come. Anybody who sees the wire can have sent it.
+  virtual void on_echo(NodeId /*peer*/, Echo /*echo*/) {}
   // The functions that copy and check the link's frames. Asked once, when the link is made.
   virtual const Kernels& kernels() const = 0;
   // The ciphers of an encrypting link; outlive it.

@@ -30,6 +30,8 @@ class PathChoice {
 
   // 0 or 1.
   std::uint8_t path() const { return path_; }
+  // When the path changed last.
+  Nanos changed() const { return changed_; }
   // An authentic frame of the peer has come that way.
   void on_frame(std::uint8_t path, Nanos now) { heard_[path] = now; }
 

@@ -78,6 +78,9 @@ std::unique_ptr<Link> Node::Impl::make_link(const PeerConfig& peer, Prng prng, N
   if (port.is_relayed) link.features &= ~kFeatureWaits;
   if (port.is_socket) fit_to_socket(link, port.receive_buffer_bytes);
   if (config.takes_returns) link.features |= kFeatureReturns;
+  if (lane == 0 && config.ports.size() > 1 && peer.second_address) {
+    link.extensions |= kExtensionEchoes;
+  }
   link.suite = config.security.suite;
   link.secret_lifetime = seconds(config.security.keys_last_s);
   link.features |= lanes_feature(config.lanes());
@@ -95,6 +98,9 @@ void Node::Impl::insert_peer(const PeerConfig& peer, std::unique_ptr<Link> link,
                                        .way = PathChoice(self() < peer.node_id)});
   added.destination = way_to(added);
   has_ways = has_ways || peer.second_address.has_value();
+  if ((added.link->config().extensions & kExtensionEchoes) != 0) {
+    echo_time = std::min(echo_time, now + PathWatch::kRound);
+  }
   index_peers();
   if (lane != 0) added.link->close(now);
 }
@@ -188,6 +194,7 @@ void Node::Impl::on_link_state(NodeId id, LinkState state) {
   Peer* peer = find_peer(id);
   if (peer == nullptr) return;
   peer->since = pass_time;
+  peer->watch = {};
   delivery.forget_peer(id);
   ++changes;
 }
@@ -381,6 +388,8 @@ void Node::report(NodeReport& out) const {
     row.statistics = link.statistics();
     row.lanes = std::uint8_t{link.state() == LinkState::kUp};
     row.is_at_second = peer.way.path() == 1 && peer.config.second_address.has_value();
+    row.has_echoes = link.has_echoes();
+    row.path_silent_seconds = {peer.watch.silent_seconds(0), peer.watch.silent_seconds(1)};
     row.silence_ms = link.state() == LinkState::kUp
                          ? 1 + static_cast<std::uint32_t>(
                                    std::max(out.time - link.last_received(), Nanos{}).count /

@@ -9,6 +9,7 @@
 
 #include "dataplane/core/link.h"
 #include "dataplane/core/path_choice.h"
+#include "dataplane/core/path_watch.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/net/source_shares.h"
 #include "dataplane/net/stack.h"
@@ -91,6 +92,7 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
   void on_handshake(NodeId peer, std::span<const std::byte> bytes) override {
     if (Endpoint* system = delivery.system()) system->on_handshake(peer, bytes);
   }
+  void on_echo(NodeId peer, Echo echo) override;
   AeadLibrary* aead() override { return library.get(); }
   const Kernels& kernels() const override {
     return config.kernels == nullptr ? best_kernels() : *config.kernels;
@@ -105,6 +107,7 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
     Stack::Destination destination;
     Nanos since;  // of the link's state
     PathChoice way;
+    PathWatch watch;
   };
 
   template <typename Use>
@@ -132,11 +135,17 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
   bool is_from(const Peer& peer, const IpAddress& source) const {
     return peer.config.address == source || (has_ways && peer.config.second_address == source);
   }
+  NodePort& port_of(std::uint8_t path) {
+    return second_port != nullptr && path == 1 ? *second_port : first_port;
+  }
   Wire& wire_of(const Peer& peer);
-  Stack::Destination way_to(const Peer& peer);
+  Stack::Destination way_to(const Peer& peer) { return way_to(peer, peer.way.path()); }
+  Stack::Destination way_to(const Peer& peer, std::uint8_t path);
   void choose_ways(Nanos now);
   Nanos ways_due() const;
   void note_way(Peer& peer, const IpAddress& source, Nanos now);
+  [[gnu::cold]] void begin_echo_round(Nanos now);
+  [[gnu::cold]] void send_echoes(Nanos now);
 
   const std::uint8_t lane;
   Nanos pass_time;                        // of the pass under way
@@ -170,13 +179,16 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
 
   std::unique_ptr<NodePort> second_port;  // null: there is one port
   bool has_ways = false;                  // some peer may be reached on two
-  NodePort* receiving = &first_port;      // the packet that is looked at
+  bool has_echoes_due = false;
+  Nanos echo_time = kNever;           // of the next round of PathWatch
+  NodePort* receiving = &first_port;  // the packet that is looked at
 
   // Received frames of one peer, from one address, which go to its link together.
   struct {
     Peer* peer = nullptr;
     IpAddress source;
     std::size_t count = 0;
+    std::size_t echoes = 0;  // among those that the link has accepted
     std::array<ReceivedFrame, kRunFramesMax> frames;
   } run;
 

@@ -177,12 +177,12 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
 [[gnu::hot]] void Node::Impl::pass_run(const FrameArrival& arrival, Nanos now) {
   std::array<rte_mbuf*, kRunFramesMax> done;
   unsigned done_count = 0;
-  bool is_accepted = false;
+  std::size_t accepted = 0;
   for (auto frames = std::span(run.frames).first(std::exchange(run.count, 0)); !frames.empty();) {
     const std::size_t taken = run.peer->link->on_frames(frames, arrival, now);
     for (const ReceivedFrame& frame : frames.first(taken)) {
       ++statistics.frame_errors[static_cast<std::size_t>(frame.error)];
-      is_accepted |= frame.error == FrameError::kNone;
+      accepted += frame.error == FrameError::kNone ? 1u : 0u;
       if (!arrival.are_borrowed && frame.disposition == FrameDisposition::kDone) {
         done[done_count++] = reinterpret_cast<rte_mbuf*>(frame.handle);
       }
@@ -190,7 +190,8 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
     frames = frames.subspan(taken);
   }
   if (done_count != 0) rte_pktmbuf_free_bulk(done.data(), done_count);
-  if (has_ways && is_accepted) [[unlikely]]
+  // Echoes come on both paths, and do not show which one the peer has chosen.
+  if (has_ways && accepted > std::exchange(run.echoes, 0)) [[unlikely]]
     note_way(*run.peer, run.source, now);
 }
 
@@ -243,6 +244,8 @@ bool Node::Impl::run_timers(Nanos now) {
   });
   // Nobody has a turn, so first_link stays: else one link might miss each pass that can send.
   if (!is_ready) return 0;
+  if (has_echoes_due) [[unlikely]]
+    send_echoes(now);
   // A port may have room for one burst only: who goes first changes with each pass.
   const std::size_t links = peers_.size();
   for (std::size_t i = 0; i < links; ++i) {

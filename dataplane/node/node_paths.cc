@@ -1,7 +1,9 @@
 // A node's second port, and which of two ways the frames for each peer take. Frames are taken in
 // from either port, whichever way ours go: each end chooses by itself. A link's session goes on
 // when its way changes, so that messages are repeated, and none is delivered twice.
+// Echoes test both ways: see PathWatch.
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include "dataplane/net/lane_port.h"
@@ -29,17 +31,15 @@ Pollable* Node::second_port() { return impl_->second_port.get(); }
 
 // ---- ways ----
 
-Wire& Node::Impl::wire_of(const Peer& peer) {
-  return second_port != nullptr && peer.way.path() == 1 ? second_port->wire : first_port.wire;
-}
+Wire& Node::Impl::wire_of(const Peer& peer) { return port_of(peer.way.path()).wire; }
 
 // Where its frames go, with the UDP source port of this lane.
-Stack::Destination Node::Impl::way_to(const Peer& peer) {
+Stack::Destination Node::Impl::way_to(const Peer& peer, std::uint8_t path) {
   const PeerConfig& ends = peer.config;
-  const bool is_second = peer.way.path() == 1 && ends.second_address.has_value();
+  const bool is_second = path == 1 && ends.second_address.has_value();
   const IpAddress to = is_second ? *ends.second_address : ends.address;
   const std::uint16_t udp_port = is_second ? ends.second_port.value_or(kUdpPortDefault) : ends.port;
-  const Stack& stack = wire_of(peer).stack();
+  const Stack& stack = port_of(path).wire.stack();
   if (stack.config().is_behind_kernel) {
     return stack.destination(to, udp_port, stack.config().udp_port);
   }
@@ -50,6 +50,7 @@ Stack::Destination Node::Impl::way_to(const Peer& peer) {
 
 // A peer with one endpoint, of a node with one port, has one way.
 void Node::Impl::choose_ways(Nanos now) {
+  if (now >= echo_time) begin_echo_round(now);
   const NodePort& other = second_port == nullptr ? first_port : *second_port;
   const std::uint32_t up = first_port.port.is_link_up() | other.port.is_link_up() << 1;
   for (Peer& peer : peers_) {
@@ -79,7 +80,43 @@ Nanos Node::Impl::ways_due() const {
   const bool is_waiting = std::ranges::any_of(peers_, [](const Peer& peer) {
     return peer.link->state() == LinkState::kConnecting || peer.link->owed_since() != kNever;
   });
-  return is_waiting ? pass_time + PathChoice::kSilenceMax / 4 : kNever;
+  return std::min(echo_time, is_waiting ? pass_time + PathChoice::kSilenceMax / 4 : kNever);
+}
+
+// ---- echoes ----
+
+void Node::Impl::begin_echo_round(Nanos now) {
+  echo_time = now + PathWatch::kRound;
+  for (Peer& peer : peers_) {
+    if (!peer.link->has_echoes()) continue;
+    peer.watch.begin_round(peer.way, now);
+    has_echoes_due = true;
+  }
+}
+
+void Node::Impl::on_echo(NodeId peer, Echo echo) {
+  ++run.echoes;
+  find_peer(peer)->watch.on_echo(receiving == &first_port ? std::uint8_t{0} : std::uint8_t{1},
+                                 echo);
+  has_echoes_due = has_echoes_due || echo == Echo::kRequest;
+}
+
+// Echoes wait for room in a port, unless that port has no link.
+void Node::Impl::send_echoes(Nanos now) {
+  has_echoes_due = false;
+  for (Peer& peer : peers_) {
+    if (!peer.link->has_echoes()) continue;
+    for (std::uint8_t path = 0; path < 2; ++path) {
+      NodePort& out = port_of(path);
+      if ((path == 1 && second_port == nullptr) || !out.port.is_link_up()) continue;
+      while (!out.wire.is_full()) {
+        const std::optional<Echo> echo = peer.watch.poll_echo(path);
+        if (!echo) break;
+        out.wire.send_echo(*peer.link, *echo, way_to(peer, path), now);
+      }
+      has_echoes_due = has_echoes_due || out.wire.is_full();
+    }
+  }
 }
 
 }  // namespace ringroad

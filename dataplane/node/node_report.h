@@ -81,7 +81,9 @@ struct NodeReport {
     // Age of the last frame in milliseconds, and one more; 0 while the link is not up, and from a
     // dataplane that does not tell.
     std::uint32_t silence_ms = 0;
-    Nanos since;  // of `state`
+    bool has_echoes = false;  // the link is up, and both of its paths are tested
+    std::array<std::uint32_t, 2> path_silent_seconds{};  // see PathWatch::silent_seconds()
+    Nanos since;                                         // of `state`
     // The longest frames of this session and of the peer. 0 while it is not up.
     std::uint32_t frame_bytes_max = 0, peer_frame_bytes_max = 0;
     std::array<std::uint32_t, kPriorities> unresolved;   // messages queued or in flight

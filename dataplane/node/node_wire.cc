@@ -173,6 +173,14 @@ void Wire::send_own(Nanos now) {
   }
 }
 
+void Wire::send_echo(Link& link, Echo echo, Stack::Destination to, Nanos now) {
+  if (stack_.route(to, now) != Route::kReady || ready_buffers(1) == 0) return;
+  const std::span<std::byte> room = room_of(spare_[spares_ - 1]);
+  const std::size_t bytes = link.write_echo(echo, room.subspan(to.headroom_bytes()));
+  stack_.encapsulate(to, room.data(), bytes);
+  add_to_burst(spare_[--spares_], to.headroom_bytes() + bytes, now);
+}
+
 // The burst has room.
 void Wire::add_to_burst(rte_mbuf* packet, std::size_t bytes, Nanos now) {
   packet->data_len = static_cast<std::uint16_t>(bytes);

@@ -86,6 +86,8 @@ class Wire {
       ++statistics_.next_hop_unresolved;
     }
   }
+  // Sends nothing while the next hop is unknown, or there is no buffer. Needs !is_full().
+  void send_echo(Link& link, Echo echo, Stack::Destination to, Nanos now);
   bool is_full() const { return port_full_ || claim_full_; }
   // Returns how many packets have left since begin_send().
   std::uint32_t end_send();

@@ -6,7 +6,7 @@
 -- "Decode As", or tshark's -d udp.port==PORT,ringroad.
 local ringroad = Proto("ringroad", "Ringroad")
 
-local frame_kinds = { "hello", "data", "handshake", "beacon" }
+local frame_kinds = { "hello", "data", "handshake", "beacon", "echo" }
 local record_kinds = { "message", "fragment", "outcome", "ack", "window", "ping", "close", "hello",
                        "run" }
 local HEADER_BYTES, SLOT_BYTES, CHECKSUM_BYTES = 32, 16, 4

@@ -25,7 +25,8 @@ def obstacle(status: Json) -> str:
     the commits, only further restarts help.
     """
     problems = status.get("problems", [])
-    fixed = {"settings_differ", "restart_needed", "no_issuer", "clock_differs", *TABLE_PROBLEMS}
+    fixed = {"settings_differ", "restart_needed", "no_issuer", "clock_differs", "path_silent",
+             *TABLE_PROBLEMS}
     states = {"up"}
     if {"settings_differ", "commit_stalled"} <= {problem.get("name") for problem in problems}:
         fixed, states = fixed | {"commit_stalled", "leases_still"}, states | {"degraded"}

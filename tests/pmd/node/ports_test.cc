@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -112,6 +113,127 @@ TEST_F(NodePorts, BothAreReported) {
   EXPECT_EQ(report_of(0).port_count, 2u);
   EXPECT_TRUE(report_of(0).are_ports_up());
 }
+
+// Echoes. The parameter: frames are encrypted.
+class NodeEchoes : public NodePair, public ::testing::WithParamInterface<bool> {
+ protected:
+  using Silences = std::array<std::uint32_t, 2>;
+
+  NodeConfig config_of(std::uint16_t self, std::uint16_t peer) override {
+    NodeConfig config = node_config(self, peer);
+    add_second_port(config, self, peer);
+    config.security.tls_enabled = GetParam();
+    if (self == 2 && knows_one_address_) config.cluster_nodes[0].second_address.reset();
+    return config;
+  }
+  void SetUp() override {}
+  void start() {
+    NodePair::SetUp();
+    make_second_ports();
+    add_second_ports();
+    if (GetParam()) {
+      const LinkSecret secret{.id = 0x101};
+      ASSERT_TRUE(nodes_[0]->install_secret(NodeId{2}, secret, true, now_));
+      ASSERT_TRUE(nodes_[1]->install_secret(NodeId{1}, secret, true, now_));
+    }
+    ASSERT_TRUE(connect());
+    run_for(milliseconds(2'500));
+  }
+  // In long passes, since the tests span many seconds. Notes what the nodes report meanwhile.
+  void run_for(Nanos time) {
+    for (const Nanos end = now_ + time; now_ < end;) {
+      now_ = now_ + milliseconds(2);
+      pass();
+      for (int node = 0; node < 2; ++node) {
+        was_silent_ = was_silent_ || link_of(node).path_silent_seconds != Silences{};
+        was_at_second_ = was_at_second_ || link_of(node).is_at_second;
+      }
+    }
+  }
+  const NodeReport::LinkRow& link_of(int node) { return report_of(node).links[0]; }
+  PatchCable& cable(std::size_t path) { return path == 0 ? *cable_ : *second_cable_; }
+  static bool lose_all(const rte_mbuf* /*packet*/) { return true; }
+
+  // Both ends report the path, and no other, until it is repaired.
+  void expect_reported(std::size_t path, std::function<bool(const rte_mbuf*)> lose) {
+    was_silent_ = false;
+    cable(path).lose = std::move(lose);
+    run_for(seconds(4));
+    EXPECT_FALSE(was_silent_) << "too early";
+    run_for(seconds(4));
+    for (int node = 0; node < 2; ++node) {
+      EXPECT_GE(link_of(node).path_silent_seconds[path], 6u) << node;
+      EXPECT_LE(link_of(node).path_silent_seconds[path], 8u) << node;
+      EXPECT_EQ(link_of(node).path_silent_seconds[1 - path], 0u) << node;
+    }
+    cable(path).lose = nullptr;
+    run_for(milliseconds(1'100));
+    for (int node = 0; node < 2; ++node) {
+      EXPECT_EQ(link_of(node).path_silent_seconds, Silences{}) << node;
+      EXPECT_EQ(link_of(node).statistics.sessions, 1u);
+    }
+  }
+
+  bool knows_one_address_ = false, was_silent_ = false, was_at_second_ = false;
+};
+
+TEST_P(NodeEchoes, ChangeNothingWhileBothPathsWork) {
+  start();
+  run_for(seconds(10));
+  EXPECT_FALSE(was_silent_);
+  EXPECT_FALSE(was_at_second_);
+  for (int node = 0; node < 2; ++node) {
+    EXPECT_TRUE(link_of(node).has_echoes);
+    EXPECT_EQ(link_of(node).cipher != LinkCipher::kPlain, GetParam());
+    EXPECT_EQ(link_of(node).statistics.frames_lost, 0u);
+  }
+}
+
+TEST_P(NodeEchoes, FindASilentSpareAndThenThePathThatWasLeft) {
+  start();
+  expect_reported(1, lose_all);
+  EXPECT_FALSE(was_at_second_);
+  expect_reported(0, lose_all);
+  EXPECT_TRUE(link_of(0).is_at_second);
+}
+
+TEST_P(NodeEchoes, FindAPathThatIsSilentInOneDirection) {
+  start();
+  for (const int from : {1, 2}) {
+    // The last byte of the source's MAC tells the end that sent it (PatchPort::mac).
+    expect_reported(1, [from](const rte_mbuf* packet) {
+      return *rte_pktmbuf_mtod_offset(packet, const std::uint8_t*, 11) == from;
+    });
+  }
+  EXPECT_FALSE(was_at_second_);
+}
+
+TEST_P(NodeEchoes, BlameNoPathOfALinkThatIsDown) {
+  start();
+  cable(0).lose = cable(1).lose = lose_all;
+  run_for(seconds(10));
+  EXPECT_NE(link_of(0).state, LinkState::kUp);
+  cable(0).lose = cable(1).lose = nullptr;
+  run_for(seconds(8));
+  EXPECT_EQ(link_of(0).state, LinkState::kUp);
+  EXPECT_FALSE(was_silent_);
+}
+
+// Such a peer does not offer the extension, like release 0.4.0.
+TEST_P(NodeEchoes, AreNotSentToAPeerThatKnowsOneAddress) {
+  knows_one_address_ = true;
+  start();
+  run_for(seconds(10));
+  EXPECT_FALSE(was_silent_);
+  for (int node = 0; node < 2; ++node) {
+    EXPECT_FALSE(link_of(node).has_echoes);
+    for (const FrameError error : {FrameError::kKind, FrameError::kSource}) {
+      EXPECT_EQ(report_of(node).node.frame_errors[static_cast<std::size_t>(error)], 0u);
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(PlainOrEncrypted, NodeEchoes, ::testing::Bool());
 
 // Both cables are so long that an answer takes three times as long as a near peer may be silent.
 class FarNodePorts : public NodePorts {

@@ -44,6 +44,25 @@ class Problems : public testing::Test {
 
 TEST_F(Problems, AreNoneWhenAllIsWell) { EXPECT_TRUE(find().empty()); }
 
+TEST_F(Problems, NameASilentPathOnceForAllPeers) {
+  facts_.silent_paths = {{.index = 1, .peers = bits({kTwo, kThree}), .silence = seconds(38)}};
+  table_.at(kTwo).record.silent_paths = table_.at(kThree).record.silent_paths = bits({kOne});
+  const Problem found = only();
+  EXPECT_EQ(found.text,
+            "node 1: the path from port 1 to nodes 2 and 3 is silent for 38 s: messages take the "
+            "other path, and no spare is left; fix: check that port's cable, switch, route and "
+            "firewall at both ends, and endpoints/1 in /cluster_nodes");
+  EXPECT_EQ(found.severity, ProblemSeverity::kWarning);
+  EXPECT_STREQ(found.name, "path_silent");
+}
+
+TEST_F(Problems, NameASilentPathBetweenTwoOtherNodesOnce) {
+  table_.at(kThree).record.silent_paths = bits({kTwo});
+  EXPECT_TRUE(only().text.starts_with("node 3: one of its two paths to node 2 is silent"));
+  table_.at(kTwo).record.silent_paths = bits({kThree});
+  EXPECT_EQ(only().next.front(), "ringroad link show 3 --node 2");
+}
+
 TEST_F(Problems, NameAMemberThatRunsWithoutConsensus) {
   Summary summary = told(kThree, bits({kOne, kTwo}));
   summary.uptime = seconds(10);

@@ -278,6 +278,28 @@ TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {
   EXPECT_EQ(call("cluster.status")["problems"][0], problem);
 }
 
+TEST_F(ProcessTest, NamesASilentPathAtEachOfItsLinksUntilItReplies) {
+  start_dataplane();
+  for (std::size_t index = 0; index < 2; ++index) {
+    report_.links[0].path_silent_seconds[index] = 9;
+    report_.links[1].path_silent_seconds[index] = 7;
+    dataplane_->set_report(report_);
+    const std::string text =
+        "the path from port " + std::to_string(index) + " to nodes 2 and 3 is silent for 7 s";
+    for (const int peer : {2, 3}) {
+      EXPECT_TRUE(becomes_true([&] {
+        return says(call("link.list", {{"peer_id", peer}})["links"][0]["problems"], text.c_str());
+      }));
+    }
+    EXPECT_TRUE(becomes_true([this] {
+      return record_sent_to(kTwo).silent_paths == (node_bit(kTwo) | node_bit(kThree));
+    }));
+    report_.links[0].path_silent_seconds = report_.links[1].path_silent_seconds = {};
+    dataplane_->set_report(report_);
+    EXPECT_TRUE(becomes_true([this] { return !says(call("cluster.status"), "path_silent"); }));
+  }
+}
+
 TEST_F(ProcessTest, NamesTheWindowAsALinksLimit) {
   report_.links[0].backpressure[1] = Backpressure::kFlight;
   launch_dataplane();

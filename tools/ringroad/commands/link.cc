@@ -107,6 +107,18 @@ std::string frames_text(const json& link) {
              count_of(link, "peer_id"), " takes up to ", figure_text(link, "peer_frame_bytes_max"));
 }
 
+// "port 0 to 10.0.1.2: in use; port 1 to 10.0.2.2: silent for 38 s"
+std::string paths_text(const json& link) {
+  std::string text;
+  for (const json& path : list_of(link, "paths")) {
+    const auto silence = number_of(path, "silent_seconds");
+    text += cat(text.empty() ? "" : "; ", "port ", count_of(path, "port_index"), " to ",
+                text_of(path, "address"), ": ", text_of(path, "state"),
+                silence ? cat(" for ", age_text(silence)) : "");
+  }
+  return text;
+}
+
 std::string lanes_text(const json& link) {
   const std::uint64_t lanes = count_of(link, "lanes");
   return lanes > 1 ? cat("; ", lanes, " lanes") : "";
@@ -130,6 +142,7 @@ std::string lately_text(const json& link) {
 
 std::string link_text(const json& answer, const json& link, const Look& look) {
   const std::string state = text_of(link, "state"), limit = text_of(link, "limited_by");
+  const std::string paths = paths_text(link);
   const auto fact = [&](std::string_view label, std::string_view text) {
     return fact_line(look, label, text);
   };
@@ -139,6 +152,7 @@ std::string link_text(const json& answer, const json& link, const Look& look) {
       endpoint_text(link), "  ", toned(look, tone_of_state(state), state), "\n",
       fact("since", cat(age_text(number_of(link, "since_seconds")), "; came up ",
                         plural(count_of(link, "sessions"), "time"))),
+      paths.empty() ? "" : fact("paths", paths),
       fact("round trip",
            cat("p50 ", latency_text(number_of(link, "round_trip_p50_seconds")), ", p99 ",
                latency_text(number_of(link, "round_trip_p99_seconds")), ", smoothed ",
