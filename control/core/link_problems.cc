@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "control/core/problem_finder.h"
+#include "dataplane/core/path_size.h"
 
 namespace ringroad::control {
 namespace {
@@ -241,15 +242,29 @@ class LinkFinder : ProblemFinder {
   }
 
   void resends(NodeId node, NodeId peer, const LossWindow::Counts& loss) {
+    const char* const cause =
+        loss.lost != 0 ? "since frames are lost"
+                       : "since they were not acknowledged in time; no frame is known to be lost";
     add(kWarning, kLink, node, peer,
         absl::StrFormat("link to node %d sends %.1f %% of its messages again (%d of %d in %d s), "
-                        "since frames are lost",
+                        "%s",
                         peer.value, loss.resent_share() * 100, loss.resent, loss.messages_sent,
-                        LossWindow::kTicks),
+                        LossWindow::kTicks, cause),
         {show_link(node, peer), at_node("doctor", peer)});
   }
 
+  // A link assumes that its shortest frames arrive, and does not test them.
+  void may_be_too_narrow(NodeId node, const LocalFacts::Link& link) {
+    add(kWarning, kLink, node, link.peer,
+        absl::StrFormat("the path to node %d loses frames of more than %d bytes, and perhaps "
+                        "shorter ones, which would stall the link; fix: let the network between "
+                        "carry an MTU of at least 1280",
+                        link.peer.value, link.path_frame_bytes),
+        {show_link(node, link.peer), at_node("doctor", node)});
+  }
+
   void is_narrow(NodeId node, const LocalFacts::Link& link) {
+    if (link.path_frame_bytes <= PathSize::kLeastBytes) return may_be_too_narrow(node, link);
     add(kWarning, kLink, node, link.peer,
         absl::StrFormat("the path to node %d carries frames of %d bytes, where both ends take %d: "
                         "something between them has a smaller MTU",

@@ -357,7 +357,7 @@ class Finder : ProblemFinder {
 
   void loses_somewhere(NodeId node) {
     add(kWarning, kNode, node, kNoNode,
-        "one of its links loses much of what it sends, and sends it again",
+        "one of its links loses much of what it sends, or gets no acknowledgement in time",
         {at_node("link show", node), at_node("port show", node)});
   }
 

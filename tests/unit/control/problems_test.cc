@@ -528,6 +528,11 @@ TEST_F(Loss, OfALinkWithLittleToSendIsToldByWhatItSendsAgain) {
                                                   "ringroad doctor --node 2"}));
 }
 
+TEST_F(Loss, IsNotAssertedWhileNoFrameIsKnownToBeLost) {
+  facts_.links[0].loss = {.sent = 736, .messages_sent = 21, .resent = 1'024};
+  EXPECT_TRUE(only().text.ends_with("not acknowledged in time; no frame is known to be lost"));
+}
+
 TEST_F(Loss, IsNotBlamedOnTheLinkWhileAReceiverIsHalted) {
   facts_.links[0].loss = {.sent = 736, .lost = 2, .messages_sent = 251, .resent = 79};
   tells(kTwo, kProblemUnread);
@@ -543,7 +548,9 @@ TEST_F(Loss, OfSecrecyIsTold) {
 TEST_F(Loss, OfAnotherNodeIsToldWithWhereToLook) {
   tells(kTwo, kProblemLoss);
   const Problem found = only();
-  EXPECT_EQ(found.text, "node 2: one of its links loses much of what it sends, and sends it again");
+  EXPECT_EQ(
+      found.text,
+      "node 2: one of its links loses much of what it sends, or gets no acknowledgement in time");
   EXPECT_EQ(found.next[0], "ringroad link show --node 2");
   EXPECT_EQ(table_.find(kTwo)->state, NodeState::kDegraded);
 }

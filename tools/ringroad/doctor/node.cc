@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "dataplane/core/frame.h"
+#include "dataplane/core/path_size.h"
 #include "dataplane/net/stack.h"
 #include "tools/ringroad/doctor/checks.h"
 #include "tools/ringroad/formats/fields.h"
@@ -116,8 +117,16 @@ void check_links(const Machine& machine, Findings& findings) {
     if (!limit.empty())
       limits += cat("; to node ", count_of(link, "peer_id"), " limited by ", limit);
   }
-  findings.ok(machine.status_number("/links_up").value_or(0), " of ",
-              machine.status_number("/links_total").value_or(0), " up", limits);
+  const auto up = machine.status_number("/links_up").value_or(0);
+  const auto total = machine.status_number("/links_total").value_or(0);
+  const std::string text = cat(up, " of ", total, " up", limits);
+  // A problem of the port stands for those of its links.
+  if (up < total) {
+    findings.warning(
+        text, "see the lines on the port, and check the firewall for UDP in both directions");
+  } else {
+    findings.ok(text);
+  }
 }
 
 void check_programs(const Machine& machine, Findings& findings) {
@@ -150,6 +159,13 @@ void check_link_mtu(const Machine& machine, Findings& findings) {
     is_measured = is_measured && path != 0;  // an older node does not tell
     if (path != 0 && path + kRecordSlotBytes <= frame) {
       any = true;
+      // A link assumes that its shortest frames arrive, and does not test them.
+      if (path <= PathSize::kLeastBytes) {
+        findings.warning(cat("the path to node ", peer, " loses frames of more than ", path,
+                             " bytes, and perhaps shorter ones, which would stall the link"),
+                         "let the network between carry an MTU of at least 1280");
+        continue;
+      }
       findings.warning(
           cat("the path to node ", peer, " carries frames of ", path,
               " bytes, where both ends take ", frame, ": the link uses the shorter ones"),
