@@ -8,6 +8,7 @@
 #include <deque>
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "dataplane/core/path_choice.h"
@@ -15,6 +16,11 @@
 
 namespace ringroad {
 namespace {
+
+// 1 or 2: the last byte of the source's MAC tells the end that sent it (PatchPort::mac).
+int sender_of(const rte_mbuf* packet) {
+  return *rte_pktmbuf_mtod_offset(packet, const std::uint8_t*, 11);
+}
 
 class NodePorts : public NodePair {
  protected:
@@ -189,6 +195,24 @@ TEST_P(NodeEchoes, ChangeNothingWhileBothPathsWork) {
   }
 }
 
+// Its echoes arrive alone, long after the latest frame on the path in use.
+TEST_P(NodeEchoes, DrawNoFramesToASlowerSpare) {
+  start();
+  std::vector<std::pair<int, rte_mbuf*>> held;  // with the end that sent each
+  cable(1).lose = [&](const rte_mbuf* packet) {
+    held.emplace_back(sender_of(packet), rte_pktmbuf_copy(packet, pool_, 0, UINT32_MAX));
+    return true;
+  };
+  for (int delay_ms = 10; delay_ms <= 400; delay_ms += 10) {
+    run_for(milliseconds(delay_ms));
+    for (const auto& [from, packet] : held) cable(1).direction[2 - from].push_back(packet);
+    held.clear();
+  }
+  cable(1).lose = nullptr;
+  EXPECT_FALSE(was_at_second_);
+  EXPECT_FALSE(was_silent_);
+}
+
 TEST_P(NodeEchoes, FindASilentSpareAndThenThePathThatWasLeft) {
   start();
   expect_reported(1, lose_all);
@@ -200,10 +224,7 @@ TEST_P(NodeEchoes, FindASilentSpareAndThenThePathThatWasLeft) {
 TEST_P(NodeEchoes, FindAPathThatIsSilentInOneDirection) {
   start();
   for (const int from : {1, 2}) {
-    // The last byte of the source's MAC tells the end that sent it (PatchPort::mac).
-    expect_reported(1, [from](const rte_mbuf* packet) {
-      return *rte_pktmbuf_mtod_offset(packet, const std::uint8_t*, 11) == from;
-    });
+    expect_reported(1, [from](const rte_mbuf* packet) { return sender_of(packet) == from; });
   }
   EXPECT_FALSE(was_at_second_);
 }
@@ -244,8 +265,7 @@ class FarNodePorts : public NodePorts {
     for (std::size_t i = 0; i < 2; ++i) {
       cables[i]->lose = [this, i, cable = cables[i]](const rte_mbuf* packet) {
         if (packet->data_len > 1'000) ++long_packets_[i];
-        // The last byte of the source's MAC tells the end that sent it (PatchPort::mac).
-        const int from = *rte_pktmbuf_mtod_offset(packet, const std::uint8_t*, 11) - 1;
+        const int from = sender_of(packet) - 1;
         rte_mbuf* const copy = rte_pktmbuf_copy(packet, pool_, 0, UINT32_MAX);
         under_way_.push_back({now_ + milliseconds(30), &cable->direction[1 - from], copy});
         return true;

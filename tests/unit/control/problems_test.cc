@@ -44,7 +44,7 @@ class Problems : public testing::Test {
 
 TEST_F(Problems, AreNoneWhenAllIsWell) { EXPECT_TRUE(find().empty()); }
 
-TEST_F(Problems, NameASilentPathOnceForAllPeers) {
+TEST_F(Problems, NameASilentPathOnce) {
   facts_.silent_paths = {{.index = 1, .peers = bits({kTwo, kThree}), .silence = seconds(38)}};
   table_.at(kTwo).record.silent_paths = table_.at(kThree).record.silent_paths = bits({kOne});
   const Problem found = only();
@@ -54,9 +54,7 @@ TEST_F(Problems, NameASilentPathOnceForAllPeers) {
             "firewall at both ends, and endpoints/1 in /cluster_nodes");
   EXPECT_EQ(found.severity, ProblemSeverity::kWarning);
   EXPECT_STREQ(found.name, "path_silent");
-}
-
-TEST_F(Problems, NameASilentPathBetweenTwoOtherNodesOnce) {
+  facts_.silent_paths.clear();  // now between two other nodes
   table_.at(kThree).record.silent_paths = bits({kTwo});
   EXPECT_TRUE(only().text.starts_with("node 3: one of its two paths to node 2 is silent"));
   table_.at(kTwo).record.silent_paths = bits({kThree});
