@@ -44,6 +44,23 @@ class Problems : public testing::Test {
 
 TEST_F(Problems, AreNoneWhenAllIsWell) { EXPECT_TRUE(find().empty()); }
 
+TEST_F(Problems, NameASilentPathOnce) {
+  facts_.silent_paths = {{.index = 1, .peers = bits({kTwo, kThree}), .silence = seconds(38)}};
+  table_.at(kTwo).record.silent_paths = table_.at(kThree).record.silent_paths = bits({kOne});
+  const Problem found = only();
+  EXPECT_EQ(found.text,
+            "node 1: the path from port 1 to nodes 2 and 3 is silent for 38 s: messages take the "
+            "other path, and no spare is left; fix: check that port's cable, switch, route and "
+            "firewall at both ends, and endpoints/1 in /cluster_nodes");
+  EXPECT_EQ(found.severity, ProblemSeverity::kWarning);
+  EXPECT_STREQ(found.name, "path_silent");
+  facts_.silent_paths.clear();  // now between two other nodes
+  table_.at(kThree).record.silent_paths = bits({kTwo});
+  EXPECT_TRUE(only().text.starts_with("node 3: one of its two paths to node 2 is silent"));
+  table_.at(kTwo).record.silent_paths = bits({kThree});
+  EXPECT_EQ(only().next.front(), "ringroad link show 3 --node 2");
+}
+
 TEST_F(Problems, NameAMemberThatRunsWithoutConsensus) {
   Summary summary = told(kThree, bits({kOne, kTwo}));
   summary.uptime = seconds(10);
@@ -509,6 +526,11 @@ TEST_F(Loss, OfALinkWithLittleToSendIsToldByWhatItSendsAgain) {
                                                   "ringroad doctor --node 2"}));
 }
 
+TEST_F(Loss, IsNotAssertedWhileNoFrameIsKnownToBeLost) {
+  facts_.links[0].loss = {.sent = 736, .messages_sent = 21, .resent = 1'024};
+  EXPECT_TRUE(only().text.ends_with("not acknowledged in time; no frame is known to be lost"));
+}
+
 TEST_F(Loss, IsNotBlamedOnTheLinkWhileAReceiverIsHalted) {
   facts_.links[0].loss = {.sent = 736, .lost = 2, .messages_sent = 251, .resent = 79};
   tells(kTwo, kProblemUnread);
@@ -524,7 +546,9 @@ TEST_F(Loss, OfSecrecyIsTold) {
 TEST_F(Loss, OfAnotherNodeIsToldWithWhereToLook) {
   tells(kTwo, kProblemLoss);
   const Problem found = only();
-  EXPECT_EQ(found.text, "node 2: one of its links loses much of what it sends, and sends it again");
+  EXPECT_EQ(
+      found.text,
+      "node 2: one of its links loses much of what it sends, or gets no acknowledgement in time");
   EXPECT_EQ(found.next[0], "ringroad link show --node 2");
   EXPECT_EQ(table_.find(kTwo)->state, NodeState::kDegraded);
 }
