@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <iterator>
+#include <numeric>
 
 #include "dataplane/client/error.h"
 #include "dataplane/client/service_nodes.h"
@@ -14,6 +15,8 @@ namespace ringroad::client {
 namespace {
 
 using host::kTransmitUnits;
+
+constexpr std::uint32_t kReserveParts = 16;  // of a node's limit; see share_of()
 
 dist_net_reason_t reason_of(Backpressure reason) {
   constexpr dist_net_reason_t kReasons[] = {DIST_NET_REASON_QUEUE, DIST_NET_REASON_MESSAGE_CREDIT,
@@ -58,7 +61,10 @@ dist_net_error_t TransmitHalf::check(const dist_net_outgoing_t& message) const {
 // A node's limit is the quota's percentage of what all other messages leave of the units and the
 // arena. So stalled nodes and receivers always leave room for the rest, and a node that is alone
 // has its whole quota. A broadcast's own unit counts among the others.
-TransmitHalf::Share TransmitHalf::share_of(std::uint16_t node) const {
+//
+// A priority leaves one part of the limit for each more urgent one that the program has used. So a
+// program with a single priority reserves nothing.
+TransmitHalf::Share TransmitHalf::share_of(std::uint16_t node, std::uint32_t priority) const {
   host::Quota used = quota_.used(node);
   if (control_.verdict.lines.load(std::memory_order_relaxed) != 0) [[unlikely]] {
     const auto& waiting = control_.waiting[node];
@@ -71,9 +77,21 @@ TransmitHalf::Share TransmitHalf::share_of(std::uint16_t node) const {
   };
   // A batch's block may be smaller than the quota that it takes.
   const std::uint32_t other_bytes = block_bytes_ - std::min(block_bytes_, used.bytes);
-  return {.used = used,
-          .limit = {std::max(1U, quota.messages - percentage_of(units_ - used.messages)),
-                    quota.bytes - percentage_of(other_bytes)}};
+  host::Quota limit{std::max(1U, quota.messages - percentage_of(units_ - used.messages)),
+                    quota.bytes - percentage_of(other_bytes)};
+  if (const std::uint32_t more_urgent = priorities_ & ((1U << priority) - 1); more_urgent != 0) {
+    const auto parts = static_cast<std::uint32_t>(std::popcount(more_urgent));
+    limit.messages -= limit.messages / kReserveParts * parts;
+    limit.bytes -= limit.bytes / kReserveParts * parts;
+  }
+  return {.used = used, .limit = limit};
+}
+
+// The bytes that a new message may wait behind. It overtakes less urgent ones.
+std::uint32_t TransmitHalf::bytes_ahead(std::uint16_t node, std::uint32_t priority) const {
+  if (priorities_ >> priority <= 1) return quota_.used(node).bytes;
+  const auto& bytes = priority_bytes_[node];
+  return std::accumulate(bytes.begin(), bytes.begin() + priority + 1, 0U);
 }
 
 // Whether its receiver has no room, and enough waits for it.
@@ -107,7 +125,7 @@ bool TransmitHalf::may_send(std::uint32_t node, const dist_net_outgoing_t& messa
   const auto at = static_cast<std::uint16_t>(node);
   const std::uint32_t block =
       host::BlockAllocator::block_bytes(static_cast<std::uint32_t>(message.size));
-  const auto [used, limit] = share_of(at);
+  const auto [used, limit] = share_of(at, message.priority);
   if (used.messages >= limit.messages) {
     refusal.reason = DIST_NET_REASON_QUOTA_MESSAGES;
     refusal.used = used.messages;
@@ -117,11 +135,15 @@ bool TransmitHalf::may_send(std::uint32_t node, const dist_net_outgoing_t& messa
   // The dataplane may advise fewer bytes than the limit.
   const std::uint32_t shown = control_.worth[at].load(std::memory_order_relaxed);
   const std::uint32_t worth = shown == 0 ? limit.bytes : std::min(shown, limit.bytes);
-  room = {limit.messages - used.messages, worth - std::min(worth, used.bytes)};
+  const std::uint32_t ahead = std::min(used.bytes, bytes_ahead(at, message.priority));
+  room = {
+      limit.messages - used.messages,
+      std::min(worth - std::min(worth, ahead), limit.bytes - std::min(limit.bytes, used.bytes))};
   if (used.bytes == 0 || block <= room.bytes) return true;
   const bool is_over_limit = used.bytes + block > limit.bytes;
+  if (ahead == 0 && !is_over_limit) return true;
   refusal.reason = is_over_limit ? DIST_NET_REASON_QUOTA_BYTES : DIST_NET_REASON_DELAY;
-  refusal.used = used.bytes;
+  refusal.used = is_over_limit ? used.bytes : ahead;
   refusal.limit = is_over_limit ? limit.bytes : worth;
   return false;
 }
@@ -146,7 +168,7 @@ dist_net_error_t TransmitHalf::find_service(const dist_net_outgoing_t& message, 
 
 // The first of the peers at their limit of messages that has not stalled; 0: a broadcast skips all.
 // The pacer is asked about each, so that peers that stall together cause one pause.
-std::uint16_t TransmitHalf::peer_to_wait_for(std::uint64_t at_limit) {
+std::uint16_t TransmitHalf::peer_to_wait_for(std::uint64_t at_limit, std::uint32_t priority) {
   // Unread completions may show progress. After a refusal, the call reads them and tries again.
   if (!should_drain() && has_completions()) {
     return static_cast<std::uint16_t>(std::countr_zero(at_limit) + 1);
@@ -157,7 +179,8 @@ std::uint16_t TransmitHalf::peer_to_wait_for(std::uint64_t at_limit) {
     const auto node = static_cast<std::uint16_t>(std::countr_zero(left) + 1);
     if (pacer_.is_stalled(node)) continue;
     if (now == Nanos{}) now = monotonic_now();
-    if (pacer_.waits_for(node, share_of(node).used.messages, now) && first == 0) first = node;
+    if (pacer_.waits_for(node, share_of(node, priority).used.messages, now) && first == 0)
+      first = node;
   }
   return first;
 }
@@ -184,8 +207,9 @@ dist_net_error_t TransmitHalf::find_route(const dist_net_outgoing_t& message, Ro
     if (is_first) first = refusal;
     is_first = false;
   }
-  if (const std::uint16_t node = at_limit == 0 ? 0 : peer_to_wait_for(at_limit); node != 0) {
-    const auto [used, limit] = share_of(node);
+  if (const std::uint16_t node = at_limit == 0 ? 0 : peer_to_wait_for(at_limit, message.priority);
+      node != 0) {
+    const auto [used, limit] = share_of(node, message.priority);
     return would_block({DIST_NET_WOULD_BLOCK, DIST_NET_REASON_QUOTA_MESSAGES, node,
                         message.priority, used.messages, limit.messages});
   }
@@ -200,6 +224,7 @@ dist_net_error_t TransmitHalf::admit(dist_net_outgoing_t& message, Route& route)
   if (message.node == DIST_NET_BROADCAST) note_accepted_nodes(0);
   dist_net_error_t error = check(message);
   if (error != DIST_NET_SUCCESS) return error;
+  priorities_ |= 1U << message.priority;
   if (should_drain()) drain();
   error = find_route(message, route);
   return error == DIST_NET_SUCCESS ? check_room(message, route.units) : error;

@@ -117,8 +117,7 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
   records_[index] = {
       .offset = offset,
       .length = charged,
-      .held = {
-          .order = BlockAllocator::order_of(bytes), .to = node, .flags = kBatch, .in_use = true}};
+      .held = Record::Held::of(BlockAllocator::order_of(bytes), kind.priority, node, kBatch)};
   asked_[index].token = batch;
   ring_[tail_++ % host::kTransmitRing] = {.offset = offset,
                                           .length = batch,
@@ -128,7 +127,7 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
                                           .options = static_cast<std::uint8_t>(kind.priority)};
   units_ += batch;
   block_bytes_ += BlockAllocator::block_bytes(bytes);
-  quota_.take_many(node, {batch, charged});
+  charge(node, kind.priority, {batch, charged});
   statistics_.messages_sent += batch;
   statistics_.bytes_sent += bytes - host::kBatchMax;
   return batch;
@@ -186,11 +185,7 @@ void TransmitHalf::describe(const dist_net_outgoing_t& first, const Sized* messa
   take_records(std::span{indices}.first(count));
   const std::uint64_t header =
       kind.type | std::uint64_t{kind.node} << 48 | std::uint64_t{kind.priority} << 56;
-  const std::uint64_t held = Record::Held{.order = 0,
-                                          .to = static_cast<std::uint16_t>(kind.node),
-                                          .flags = static_cast<std::uint8_t>(kind.flags),
-                                          .in_use = true}
-                                 .word();
+  const std::uint64_t held = Record::Held::of(0, kind.priority, kind.node, kind.flags).word();
   // Locals, since the messages might be any of ours as far as the compiler knows.
   host::TransmitDescriptor* const ring = ring_;
   Record* const records = records_.data();
@@ -256,7 +251,7 @@ std::uint32_t TransmitHalf::place_run(const dist_net_outgoing_t* messages, std::
     }
     const auto count = static_cast<std::uint32_t>(found.size());
     block_bytes_ += count * block_bytes;
-    quota_.take_many(node, {count, count * block_bytes});
+    charge(node, kind.priority, {count, count * block_bytes});
     room_bytes -= count * block_bytes;
     placed += count;
     if (count == 0 || count != alike) break;
@@ -381,7 +376,7 @@ std::uint32_t TransmitHalf::commit_run(std::span<dist_net_claim_t> claims,
     charged += BlockAllocator::block_bytes(static_cast<std::uint32_t>(claim.size));
   }
   block_bytes_ += count * block_bytes;
-  quota_.take_many(node, {count, charged});
+  charge(node, first.priority, {count, charged});
   describe(first, claims.data(), std::span(blocks).first(count),
            [&first](std::uint32_t i) { return first.token + i; });
   std::ranges::fill(claims.first(count), dist_net_claim_t{});
@@ -409,12 +404,10 @@ void TransmitHalf::write(dist_net_outgoing_t& message, const Route& route, std::
   unsigned flags = message.flags;
   if (route.is_to_service) flags |= kToService;
   asked_[index] = {.token = message.token, .peers = route.peers};
-  records_[index] = {.offset = offset,
-                     .length = length,
-                     .held = {.order = BlockAllocator::order_of(block_bytes),
-                              .to = to,
-                              .flags = static_cast<std::uint8_t>(flags),
-                              .in_use = true}};
+  records_[index] = {
+      .offset = offset,
+      .length = length,
+      .held = Record::Held::of(BlockAllocator::order_of(block_bytes), message.priority, to, flags)};
   units_ += route.units;
   block_bytes_ += block_bytes;
   message.accepted = messages;
@@ -423,9 +416,10 @@ void TransmitHalf::write(dist_net_outgoing_t& message, const Route& route, std::
   statistics_.bytes_sent += std::uint64_t{length} * messages;
   // A broadcast's quota for a peer comes back with that peer's outcome. A message to a service
   // counts for each node that may get it, until it ends.
-  if (is_to_node) quota_.take(to, length);
+  const host::Quota share{1, BlockAllocator::block_bytes(length)};
+  if (is_to_node) charge(to, message.priority, share);
   for (std::uint64_t left = route.peers; left != 0; left &= left - 1) {
-    quota_.take(static_cast<std::uint16_t>(std::countr_zero(left) + 1), length);
+    charge(static_cast<std::uint16_t>(std::countr_zero(left) + 1), message.priority, share);
   }
   if (!is_to_node) masks_[tail_ % host::kTransmitRing] = route.peers;
   const bool is_broadcast = !is_to_node && !route.is_to_service;

@@ -13,6 +13,7 @@
 // back.
 #pragma once
 
+#include <array>
 #include <bit>
 #include <cstdint>
 #include <span>
@@ -83,10 +84,16 @@ class TransmitHalf {
     std::uint32_t offset, length;
     // Equal in messages that were sent together. So they are given back together, too.
     struct Held {
-      std::uint32_t order;  // of its block
+      std::uint16_t order;  // of its block
+      std::uint16_t priority;
       std::uint16_t to;
       std::uint8_t flags;
       bool in_use;
+      static Held of(std::uint32_t order, std::uint32_t priority, std::uint32_t to,
+                     std::uint32_t flags) {
+        return {static_cast<std::uint16_t>(order), static_cast<std::uint16_t>(priority),
+                static_cast<std::uint16_t>(to), static_cast<std::uint8_t>(flags), true};
+      }
       std::uint32_t block_bytes() const { return host::BlockAllocator::kBlockBytes << order; }
       std::uint64_t word() const { return std::bit_cast<std::uint64_t>(*this); }
     } held;
@@ -132,12 +139,21 @@ class TransmitHalf {
   dist_net_error_t check(const dist_net_outgoing_t& message) const;
   dist_net_error_t find_route(const dist_net_outgoing_t& message, Route& route);
   dist_net_error_t find_service(const dist_net_outgoing_t& message, Route& route);
-  std::uint16_t peer_to_wait_for(std::uint64_t at_limit);
+  std::uint16_t peer_to_wait_for(std::uint64_t at_limit, std::uint32_t priority);
   dist_net_error_t check_room(const dist_net_outgoing_t& message, std::uint32_t units);
   struct Share {  // of one node, in the units and the arena
     host::Quota used, limit;
   };
-  Share share_of(std::uint16_t node) const;
+  Share share_of(std::uint16_t node, std::uint32_t priority) const;
+  std::uint32_t bytes_ahead(std::uint16_t node, std::uint32_t priority) const;
+  void charge(std::uint16_t node, std::uint32_t priority, host::Quota share) {
+    quota_.take_many(node, share);
+    priority_bytes_[node][priority] += share.bytes;
+  }
+  void refund(std::uint16_t node, std::uint32_t priority, host::Quota share) {
+    quota_.give_back_many(node, share);
+    priority_bytes_[node][priority] -= share.bytes;
+  }
   bool is_full(std::uint32_t node, std::uint32_t type) const;
   bool may_send(std::uint32_t node, const dist_net_outgoing_t& message, host::Quota& room,
                 dist_net_error_details_t& refusal) const;
@@ -193,6 +209,9 @@ class TransmitHalf {
   dist_net_statistics_t statistics_{};
   Nanos called_;  // while it wants stamps: the call under way
   BroadcastPacer pacer_;
+  std::uint32_t priorities_ = 0;  // a bit for each that the program has tried to send with
+  // The quota's bytes, by node and priority.
+  std::array<std::array<std::uint32_t, kPriorities>, kNodesMax + 1> priority_bytes_{};
 };
 
 }  // namespace ringroad::client

@@ -98,7 +98,7 @@ void TransmitHalf::end_run(const host::Completion& completion) {
     free_tail_ = free_tail;
     units_ -= run;
     block_bytes_ -= run * held.block_bytes();
-    quota_.give_back_many(held.to, {run, charged});
+    refund(held.to, held.priority, {run, charged});
     blocks_.release_burst(std::span{offsets}.first(run),
                           static_cast<host::BlockAllocator::Order>(held.order));
     report(index - run, held.to, completion.result, run);
@@ -109,25 +109,26 @@ void TransmitHalf::end(const host::Completion& completion, std::uint32_t index) 
   if (index >= kTransmitUnits || !records_[index].held.in_use) return;
   Record& record = records_[index];
   if ((record.held.flags & kBatch) != 0) return end_in_batch(completion, index);
+  const host::Quota share{1, host::BlockAllocator::block_bytes(record.length)};
   if ((completion.flags & host::kCompletionFinal) == 0) {
     const std::uint64_t bit = std::uint64_t{1} << ((completion.peer - 1) & 63);
     std::uint64_t& peers = asked_[index].peers;
     if (record.held.to != kBroadcast.value || (peers & bit) == 0) return;
     peers &= ~bit;
     --units_;
-    quota_.give_back(completion.peer, record.length);
+    refund(completion.peer, record.held.priority, share);
     report(index, completion.peer, completion.result);
     return;
   }
   const bool is_to_service = (record.held.flags & kToService) != 0;
   if (record.held.to != kBroadcast.value) {
-    quota_.give_back(record.held.to, record.length);
+    refund(record.held.to, record.held.priority, share);
     report(index, record.held.to, completion.result);
   } else {
     // The nodes of a service, or a broadcast that was refused as a whole.
     for (std::uint64_t left = asked_[index].peers; left != 0; left &= left - 1) {
       const auto node = static_cast<std::uint16_t>(std::countr_zero(left) + 1);
-      quota_.give_back(node, record.length);
+      refund(node, record.held.priority, share);
       if (is_to_service) continue;
       --units_;
       report(index, node, completion.result);
@@ -149,7 +150,7 @@ void TransmitHalf::end_in_batch(const host::Completion& completion, std::uint32_
   if ((completion.flags & host::kCompletionOfBatch) != 0 && completion.count < left) {
     ended = {completion.count, static_cast<std::uint32_t>(completion.token >> 32)};
   }
-  quota_.give_back_many(record.held.to, ended);
+  refund(record.held.to, record.held.priority, ended);
   units_ -= ended.messages;
   record.length -= ended.bytes;
   left -= ended.messages;

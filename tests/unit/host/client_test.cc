@@ -198,9 +198,11 @@ TEST(Client, APeerThatDoesNotAnswerFillsItsQuotaAndNothingElse) {
 struct StalledPeers : testing::Test {
   void SetUp() override { node.node.peer(2).answers = node.node.peer(3).answers = false; }
   // Returns how many messages were accepted before a limit other than the ring's was reached.
-  std::uint32_t fill(raft_node_id_t to, std::size_t size, std::uint32_t burst) {
+  std::uint32_t fill(raft_node_id_t to, std::size_t size, std::uint32_t burst,
+                     std::uint8_t priority = 4) {
     const std::string payload(size, 'q');
-    std::vector<dist_net_outgoing_t> messages(burst, {to, 1, 4, 0, 0, payload.data(), size, 0});
+    std::vector<dist_net_outgoing_t> messages(burst,
+                                              {to, 1, priority, 0, 0, payload.data(), size, 0});
     std::uint32_t accepted = 0;
     EXPECT_TRUE(eventually([&] {
       const std::uint32_t sent = dist_net_send(client, messages.data(), burst);
@@ -246,6 +248,57 @@ TEST_F(StalledPeers, LeaveArenaForAHealthyOne) {
   expect_full(3, DIST_NET_REASON_QUOTA_BYTES, std::uint64_t{64} * 32'768);
   node.node.peer(4).answers = false;
   EXPECT_EQ(fill(4, 32'768, 1), 32U);
+}
+
+struct Priorities : StalledPeers {
+  // Ends all messages to node 2, and lets it stall again.
+  void complete_all() {
+    node.node.peer(2).answers = true;
+    EXPECT_TRUE(eventually([&] {
+      dist_net_outcome_report_t report;
+      dist_net_poll_outcomes(client, &report, 1);
+      dist_net_statistics_t statistics{};
+      dist_net_get_statistics(client, &statistics);
+      return statistics.delivered == statistics.messages_sent;
+    }));
+    node.pause();
+    node.node.peer(2).answers = false;
+    node.resume();
+  }
+};
+
+TEST_F(Priorities, EachThatWasUsedHasASixteenthOfTheQuotaReserved) {
+  for (std::uint8_t most_urgent = 7; most_urgent >= 1; --most_urgent) {
+    ASSERT_EQ(fill(2, 32'768, 1, most_urgent), 128U);
+    complete_all();
+    for (const auto& [size, quota] : {std::pair{64U, 2'048U}, {1'024U, 2'048U}, {32'768U, 128U}}) {
+      for (const std::uint32_t burst : {1U, 100U}) {
+        EXPECT_EQ(fill(2, size, burst, 7), quota - quota / 16 * (7U - most_urgent));
+        for (std::uint8_t priority = 6; priority >= most_urgent; --priority) {
+          EXPECT_EQ(fill(2, size, burst, priority), quota / 16);
+        }
+        complete_all();
+      }
+    }
+  }
+}
+
+TEST_F(Priorities, LessUrgentBytesDoNotCountAsDelay) {
+  constexpr std::uint32_t kWorth = 32'768;
+  node.pause();  // the test polls the node, which shows one peer's advice in each pass
+  node.node.peer(2).queue_bytes = kWorth;
+  for (int pass = 0; pass < 100; ++pass) node.node.poll(monotonic_now());
+  node.resume();
+  for (const std::uint32_t size : {128U, 1'024U, kWorth}) {
+    for (const std::uint32_t burst : {1U, 100U}) {
+      for (std::uint8_t priority = 7; priority >= 4; --priority) {
+        EXPECT_EQ(fill(2, size, burst, priority), kWorth / size);
+        expect_full(2, DIST_NET_REASON_DELAY, kWorth);
+      }
+      EXPECT_EQ(fill(2, size, burst, 7), 0U);
+      complete_all();
+    }
+  }
 }
 
 TEST_F(StalledPeers, KeepBroadcastsFromAHealthyOneForOnePauseOnly) {

@@ -42,6 +42,7 @@ struct FakePeer {
   std::atomic<bool> answers{true};                 // outcomes follow; otherwise they wait
   std::atomic<std::uint32_t> answers_together{0};  // not 0: so many outcomes in one call
   std::atomic<std::uint32_t> answers_once{0};      // so many outcomes follow even without `answers`
+  std::atomic<std::uint64_t> queue_bytes{~std::uint64_t{0}};
   std::atomic<int> outcome{static_cast<int>(Outcome::kDelivered)};
   std::atomic<int> backpressure{static_cast<int>(Backpressure::kMessageCredit)};
 };
@@ -143,6 +144,10 @@ class FakeNode final : public Sender {
   bool is_connected(NodeId node) const override {
     const auto found = states_.find(node.value);
     return found != states_.end() && found->second->connected;
+  }
+  std::uint64_t queue_bytes(NodeId node) override {
+    const auto found = states_.find(node.value);
+    return found == states_.end() ? Sender::queue_bytes(node) : found->second->queue_bytes.load();
   }
   Backpressure backpressure(NodeId node, Priority) const override {
     const auto found = states_.find(node.value);
