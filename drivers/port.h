@@ -124,6 +124,7 @@ class PortQueue {
   enum class Claim : std::uint8_t {
     kReady,
     kFull,     // no room now
+    kHeld,     // no room for this destination now; wait_descriptor() usually signals the end
     kNotHere,  // not by this port, or not with this peer's buffers: use transmit_burst
   };
   virtual Claim claim(std::span<std::byte>& /*room*/) { return Claim::kNotHere; }
@@ -131,7 +132,8 @@ class PortQueue {
   // Building in place for a socket, without headers. claim_datagrams() offers room for a number of
   // datagrams of `bytes_max`, at least one. commit_datagrams() takes those that were written there,
   // side by side. They leave by publish() at the latest.
-  virtual Claim claim_datagrams(std::size_t /*bytes_max*/, std::span<std::byte>& /*room*/) {
+  virtual Claim claim_datagrams(const IpEndpoint& /*from*/, const IpEndpoint& /*to*/,
+                                std::size_t /*bytes_max*/, std::span<std::byte>& /*room*/) {
     return Claim::kNotHere;
   }
   virtual void commit_datagrams(const IpEndpoint& /*from*/, const IpEndpoint& /*to*/,

@@ -86,9 +86,10 @@ class SplitPort::Queue final : public PortQueue, private DatagramsSink {
     return is_relayed() || !held_.empty() ? Claim::kNotHere : queue_->claim(room);
   }
   void commit(std::uint32_t bytes) override { queue_->commit(bytes); }
-  Claim claim_datagrams(std::size_t bytes_max, std::span<std::byte>& room) override {
+  Claim claim_datagrams(const IpEndpoint& from, const IpEndpoint& to, std::size_t bytes_max,
+                        std::span<std::byte>& room) override {
     return is_relayed() || !held_.empty() ? Claim::kNotHere
-                                          : queue_->claim_datagrams(bytes_max, room);
+                                          : queue_->claim_datagrams(from, to, bytes_max, room);
   }
   void commit_datagrams(const IpEndpoint& from, const IpEndpoint& to,
                         std::span<const std::span<std::byte>> datagrams) override {

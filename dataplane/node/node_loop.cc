@@ -319,6 +319,7 @@ Nanos Node::next_deadline() const {
         std::clamp(impl_->pass_time - impl_->sent_at, kRefusedRetry, kRefusedRetryMax);
     const bool is_held_up = one.wire.waits_for_room() && one.port.is_link_up();
     if (is_held_up) deadline = std::min(deadline, impl_->pass_time + pause);
+    if (one.wire.holds_link()) deadline = std::min(deadline, impl_->pass_time + kRefusedRetryMax);
   });
   for (const Impl::Peer& peer : impl_->peers_) {
     deadline = std::min(deadline, peer.link->next_deadline());

@@ -121,16 +121,18 @@ bool Wire::fill_socket(Link& link, const Stack::Destination& to, Nanos now) {
   const StackConfig& own = stack_.config();
   const IpEndpoint from{to.address().is_ipv4() ? IpAddress{own.address} : own.ipv6.address,
                         to.source_port()};
+  const IpEndpoint peer{to.address(), to.port()};
   const std::size_t bytes_max = link.config().frame_bytes_max;
   std::array<std::span<std::byte>, kRunFramesMax> frames;
   for (std::size_t left = burst_limit_; left > 0 && link.has_work();) {
-    const PortQueue::Claim claim = queue_.claim_datagrams(bytes_max, frames[0]);
+    const PortQueue::Claim claim = queue_.claim_datagrams(from, peer, bytes_max, frames[0]);
     claim_full_ = claim == PortQueue::Claim::kFull;
-    if (claim != PortQueue::Claim::kReady) return claim_full_;
+    is_link_held_ = is_link_held_ || claim == PortQueue::Claim::kHeld;
+    if (claim != PortQueue::Claim::kReady) return claim != PortQueue::Claim::kNotHere;
     const std::size_t slots = std::min({left, frames[0].size() / bytes_max, frames.size()});
     const std::size_t count =
         link.poll_frames(now, {.frames = std::span(frames).first(slots), .are_adjacent = true});
-    queue_.commit_datagrams(from, {to.address(), to.port()}, std::span(frames).first(count));
+    queue_.commit_datagrams(from, peer, std::span(frames).first(count));
     statistics_.packets_sent += count;
     if (count < slots) break;
     left -= count;
@@ -149,6 +151,7 @@ bool Wire::fill_in_place(Link& link, const Stack::Destination& to, Nanos now) {
       case PortQueue::Claim::kReady:
         break;
       case PortQueue::Claim::kFull:
+      case PortQueue::Claim::kHeld:
         claim_full_ = true;
         return true;
       case PortQueue::Claim::kNotHere:

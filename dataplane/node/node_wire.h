@@ -73,7 +73,7 @@ class Wire {
 
   // False when the port still holds up earlier packets: nothing more is sent in this pass.
   bool begin_send() {
-    claim_full_ = is_short_ = false;
+    claim_full_ = is_short_ = is_link_held_ = false;
     sent_before_ = statistics_.packets_sent;
     return is_sending_ = !port_full_;
   }
@@ -91,6 +91,8 @@ class Wire {
   std::uint32_t end_send();
   // Packets or links wait for room in the port or for buffers, of which nobody gives a signal.
   bool waits_for_room() const { return burst_count_ != 0 || claim_full_ || is_short_; }
+  // A link waits for its frames to leave the kernel. No signal comes if they are dropped there.
+  bool holds_link() const { return is_link_held_; }
 
   void set_tap(PacketTap* tap) { tap_ = tap; }
   PacketTap* tap() const { return tap_; }
@@ -143,8 +145,9 @@ class Wire {
   std::uint16_t burst_count_ = 0;
   bool is_sending_ = false;  // since begin_send()
   bool port_full_ = false;
-  bool claim_full_ = false;  // the port had no room to build in, this pass
-  bool is_short_ = false;    // the pool had no buffer, this pass
+  bool claim_full_ = false;    // the port had no room to build in, this pass
+  bool is_short_ = false;      // the pool had no buffer, this pass
+  bool is_link_held_ = false;  // in this pass
 };
 
 template <typename Take>

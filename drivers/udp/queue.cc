@@ -28,7 +28,7 @@ absl::Status Queue::add(Socket socket, bool carries_frames) {
 
 void Queue::close() {
   statistics_ = statistics();
-  sender_.discard();
+  sender_.forget_sockets();
   sockets_.clear();
   frame_sockets_ = unwatched_ = 0;
   receiver_.discard();
@@ -39,6 +39,9 @@ std::uint16_t Queue::receive(DatagramsSink* sink, std::span<rte_mbuf*> out) {
   std::size_t count = receiver_.take(out, statistics_);
   if (count == out.size()) return static_cast<std::uint16_t>(count);
   if (++bursts_ % kBurstsPerRareCheck == 0) count += receive_rare(out.subspan(count));
+  for (const Socket& socket : std::span(sockets_).first(frame_sockets_)) {
+    if (sender_.take_report_due(socket)) count += take_errors(socket, out.subspan(count));
+  }
   const std::uint64_t received_before = statistics_.packets_received;
   count += receive_frames(count == 0 ? sink : nullptr, out.subspan(count));
   const bool has_received = count != 0 || statistics_.packets_received != received_before;
@@ -79,11 +82,11 @@ std::size_t Queue::receive_rare(std::span<rte_mbuf*> out) {
   }
   std::size_t count = 0;
   for (const Socket& socket : std::span(sockets_).first(unwatched_)) {
-    count += receiver_.take_errors(socket, out.subspan(count));
+    count += take_errors(socket, out.subspan(count));
   }
   for (const epoll_event& event : std::span(events).first(std::max(ready, 0))) {
     const Socket& socket = sockets_[event.data.u64];
-    if ((event.events & EPOLLERR) != 0) count += receiver_.take_errors(socket, out.subspan(count));
+    if ((event.events & EPOLLERR) != 0) count += take_errors(socket, out.subspan(count));
     if (count == out.size() || event.data.u64 < frame_sockets_) continue;
     if (!receiver_.read(socket, statistics_)) continue;
     // The kernel loops our own multicast back, for the other nodes of this host.
@@ -96,8 +99,12 @@ std::size_t Queue::receive_rare(std::span<rte_mbuf*> out) {
   return count;
 }
 
-PortQueue::Claim Queue::claim_datagrams(std::size_t bytes_max, std::span<std::byte>& room) {
+PortQueue::Claim Queue::claim_datagrams(const IpEndpoint& from, const IpEndpoint& to,
+                                        std::size_t bytes_max, std::span<std::byte>& room) {
+  const std::size_t count = sender_.datagrams_allowed(from, to, bytes_max);
+  if (count == 0) return Claim::kHeld;
   room = sender_.claim(bytes_max);
+  room = room.first(std::min(room.size(), count * bytes_max));
   if (!room.empty() && !sockets_.empty()) return Claim::kReady;
   ++statistics_.send_ring_full;
   return Claim::kFull;

@@ -3,7 +3,8 @@
 // Each burst reads the sockets for frames, one for each address of the node. Discovery and ICMP
 // errors are rare, so epoll is asked about them only after wake-ups without frames, and now and
 // then under load. Epoll costs each packet a callback in the kernel, so the sockets for frames
-// leave it while the loop does not sleep.
+// leave it while the loop does not sleep. The reports for the sender's Backlog come as errors too,
+// and are read at once while a peer waits for them.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +31,8 @@ class Queue final : public PortQueue {
     return receive(&sink, out);
   }
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
-  Claim claim_datagrams(std::size_t bytes_max, std::span<std::byte>& room) override;
+  Claim claim_datagrams(const IpEndpoint& from, const IpEndpoint& to, std::size_t bytes_max,
+                        std::span<std::byte>& room) override;
   void commit_datagrams(const IpEndpoint& from, const IpEndpoint& to,
                         std::span<const std::span<std::byte>> datagrams) override {
     sender_.commit(from, to, datagrams);
@@ -46,6 +48,9 @@ class Queue final : public PortQueue {
   bool watch(int operation, const Socket* socket, std::uint32_t events);
   std::uint16_t receive(DatagramsSink* sink, std::span<rte_mbuf*> out);
   std::size_t receive_frames(DatagramsSink* sink, std::span<rte_mbuf*> out);
+  std::size_t take_errors(const Socket& socket, std::span<rte_mbuf*> out) {
+    return receiver_.take_errors(socket, sender_.backlog_of(socket), out);
+  }
   std::size_t receive_rare(std::span<rte_mbuf*> out);
 
   std::vector<Socket> sockets_;

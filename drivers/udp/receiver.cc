@@ -17,6 +17,7 @@
 
 #include "dataplane/core/frame.h"
 #include "dataplane/net/stack.h"
+#include "dataplane/system/clock.h"
 
 namespace ringroad::udp_port {
 namespace {
@@ -105,13 +106,17 @@ std::size_t Receiver::take(std::span<rte_mbuf*> out, PortStatistics& statistics)
   return count;
 }
 
-std::size_t Receiver::take_errors(const Socket& socket, std::span<rte_mbuf*> out) {
+std::size_t Receiver::take_errors(const Socket& socket, Backlog* backlog,
+                                  std::span<rte_mbuf*> out) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < out.size(); ++i) {
     // The link believes a report only if it quotes the header of one of its frames.
     std::array<std::byte, kFrameHeaderBytes> quoted;
     const auto error = read_socket<sock_extended_err>(socket, quoted, MSG_ERRQUEUE);
     if (!error) break;
+    if (error->option.ee_origin == SO_EE_ORIGIN_TIMESTAMPING && backlog != nullptr) {
+      backlog->on_report(error->option.ee_data, monotonic_now());
+    }
     if (error->option.ee_errno != EMSGSIZE || error->bytes.size() != quoted.size()) continue;
     rte_mbuf* const packet = rte_pktmbuf_alloc(pool_);
     if (packet == nullptr) break;

@@ -11,6 +11,7 @@
 
 #include "dataplane/net/socket_packets.h"
 #include "drivers/port.h"
+#include "drivers/udp/backlog.h"
 #include "drivers/udp/socket.h"
 
 struct rte_mempool;
@@ -33,8 +34,9 @@ class Receiver {
   std::size_t take(std::span<rte_mbuf*> out, PortStatistics& statistics);
 
   // Reads up to out.size() ICMP errors. Those about the path MTU become packets, as in take().
-  // Links need no others: they notice an unreachable peer by its silence.
-  std::size_t take_errors(const Socket& socket, std::span<rte_mbuf*> out);
+  // Links need no others: they notice an unreachable peer by its silence. The reports of marks
+  // come the same way, and go to the socket's `backlog`, which may be null.
+  std::size_t take_errors(const Socket& socket, Backlog* backlog, std::span<rte_mbuf*> out);
 
  private:
   rte_mempool* const pool_;

@@ -1,5 +1,6 @@
 #include "drivers/udp/sender.h"
 
+#include <linux/net_tstamp.h>
 #include <netinet/udp.h>
 #include <rte_log.h>
 #include <sys/socket.h>
@@ -12,12 +13,15 @@
 #include <cstring>
 
 #include "dataplane/net/socket_packets.h"
+#include "dataplane/system/clock.h"
 
 namespace ringroad::udp_port {
 namespace {
 
 // After GSO was refused, so many datagrams go one by one before the next attempt.
 constexpr std::uint32_t kSingleSends = 4'096;
+// A socket's queued bytes are read after so many were sent, and at most once in Backlog::kWait.
+constexpr std::size_t kCheckBytes = 16'384;
 
 // The socket at `from`, or else the first one with its address.
 const Socket* socket_for(std::span<const Socket> sockets, const IpEndpoint& from) {
@@ -30,40 +34,54 @@ const Socket* socket_for(std::span<const Socket> sockets, const IpEndpoint& from
   return found;
 }
 
+// Appends a control message. The buffer has room for it.
+template <typename Value>
+void add_option(msghdr& message, int level, int type, Value value) {
+  auto* const option = reinterpret_cast<cmsghdr*>(static_cast<std::byte*>(message.msg_control) +
+                                                  message.msg_controllen);
+  option->cmsg_len = CMSG_LEN(sizeof value);
+  option->cmsg_level = level;
+  option->cmsg_type = type;
+  std::memcpy(CMSG_DATA(option), &value, sizeof value);
+  message.msg_controllen += CMSG_SPACE(sizeof value);
+}
+
 // Returns 0 or the errno.
 int send_once(const Socket& socket, const IpEndpoint& to, std::span<std::byte> bytes,
-              std::size_t segment_bytes) {
+              std::size_t segment_bytes, bool is_marked) {
   SocketAddress address = socket_address(to, socket.interface);
   const int descriptor = socket.descriptor.get();
-  if (bytes.size() <= segment_bytes) {
+  const bool is_segmented = bytes.size() > segment_bytes;
+  if (!is_segmented && !is_marked) {
     const auto sent =
         ::syscall(SYS_sendto, descriptor, bytes.data(), bytes.size(), 0, &address, sizeof address);
     return sent >= 0 ? 0 : errno;
   }
   iovec all{bytes.data(), bytes.size()};
-  msghdr message{
-      .msg_name = &address, .msg_namelen = sizeof address, .msg_iov = &all, .msg_iovlen = 1};
-  const auto size = static_cast<std::uint16_t>(segment_bytes);
-  alignas(cmsghdr) std::array<std::byte, CMSG_SPACE(sizeof size)> control{};
-  message.msg_control = control.data();
-  message.msg_controllen = control.size();
-  cmsghdr* const option = CMSG_FIRSTHDR(&message);
-  option->cmsg_len = CMSG_LEN(sizeof size);
-  option->cmsg_level = SOL_UDP;
-  option->cmsg_type = UDP_SEGMENT;
-  std::memcpy(CMSG_DATA(option), &size, sizeof size);
+  alignas(cmsghdr) std::array<std::byte, 2 * CMSG_SPACE(sizeof(std::uint32_t))> control{};
+  msghdr message{&address, sizeof address, &all, 1, control.data(), 0, 0};
+  if (is_segmented) {
+    add_option(message, SOL_UDP, UDP_SEGMENT, static_cast<std::uint16_t>(segment_bytes));
+  }
+  if (is_marked) {
+    add_option(message, SOL_SOCKET, SO_TIMESTAMPING, std::uint32_t{SOF_TIMESTAMPING_TX_SOFTWARE});
+  }
   return ::sendmsg(descriptor, &message, 0) >= 0 ? 0 : errno;
 }
 
-// An ICMP error about an earlier datagram, to any peer, fails the next call once.
-int send_datagrams(const Socket& socket, const IpEndpoint& to, std::span<std::byte> bytes,
-                   std::size_t segment_bytes) {
-  const int error = send_once(socket, to, bytes, segment_bytes);
-  if (error == 0 || error == EAGAIN || error == ENOBUFS) return error;
-  return send_once(socket, to, bytes, segment_bytes);
-}
-
 }  // namespace
+
+std::size_t Sender::datagrams_allowed(const IpEndpoint& from, const IpEndpoint& to,
+                                      std::size_t bytes_max) {
+  if (!watches_[0].backlog.is_on() && !watches_[1].backlog.is_on()) return kSegmentsMax;
+  const Socket* const socket = socket_for(sockets_, from);
+  Watch* const watch = socket == nullptr ? nullptr : watch_of(*socket);
+  if (watch == nullptr || !watch->backlog.is_on()) return kSegmentsMax;
+  flush();  // the backlog counts only what was sent
+  const std::size_t count = watch->backlog.room(to, bytes_max, monotonic_now());
+  if (count == 0) watch->is_report_due = true;
+  return count;
+}
 
 std::span<std::byte> Sender::claim(std::size_t bytes_max) {
   if (full_socket_ != nullptr) return {};
@@ -122,6 +140,11 @@ void Sender::flush() {
   discard();
 }
 
+void Sender::forget_sockets() {
+  discard();
+  for (Watch& watch : watches_) watch.backlog.restart();
+}
+
 void Sender::discard() {
   run_count_ = segments_left_ = used_ = 0;
   full_socket_ = nullptr;
@@ -132,12 +155,12 @@ bool Sender::send(Run& run) {
   const std::span first = run.bytes.first(std::min(run.bytes.size(), run.segment_bytes));
   std::span bytes =
       run.bytes.size() > first.size() && should_try_gso(run.to.address) ? run.bytes : first;
-  int error = send_datagrams(*run.socket, run.to, bytes, run.segment_bytes);
+  int error = send_datagrams(run, bytes);
   // The route cannot segment, or the segments exceed the interface's MTU. One alone tells which.
   if (bytes.size() > first.size() && (error == EIO || error == EINVAL || error == EMSGSIZE)) {
     const bool may_be_route = error != EMSGSIZE;
     bytes = first;
-    error = send_datagrams(*run.socket, run.to, bytes, run.segment_bytes);
+    error = send_datagrams(run, bytes);
     if (error == 0 && may_be_route) on_gso_refused(run.to.address);
   }
   // ENOBUFS is a drop, which may last for one peer. Waiting would hold up all others.
@@ -151,6 +174,44 @@ bool Sender::send(Run& run) {
   }
   run.bytes = run.bytes.subspan(bytes.size());
   return true;
+}
+
+// An ICMP error about an earlier datagram, to any peer, fails the next call once.
+int Sender::send_datagrams(const Run& run, std::span<std::byte> bytes) {
+  const int error = send_watched(run, bytes);
+  if (error == 0 || error == EAGAIN || error == ENOBUFS) return error;
+  return send_watched(run, bytes);
+}
+
+// One send, of which the socket's backlog is told.
+int Sender::send_watched(const Run& run, std::span<std::byte> bytes) {
+  const Socket& socket = *run.socket;
+  Watch* const watch = watch_of(socket);
+  if (watch != nullptr && (watch->unchecked_bytes += bytes.size()) >= kCheckBytes) {
+    watch->unchecked_bytes = 0;
+    if (const Nanos now = monotonic_now(); now >= watch->next_check) {
+      watch->next_check = now + Backlog::kWait;
+      watch->backlog.on_socket_bytes(socket.queued_bytes(), now);
+    }
+  }
+  if (watch == nullptr || !watch->backlog.is_on()) {
+    return send_once(socket, run.to, bytes, run.segment_bytes, /*is_marked=*/false);
+  }
+  Backlog& backlog = watch->backlog;
+  const Nanos now = monotonic_now();
+  const bool is_marked = backlog.wants_mark(run.to, bytes.size(), now);
+  const int error = send_once(socket, run.to, bytes, run.segment_bytes, is_marked);
+  if (error == 0) {
+    backlog.on_sent(run.to, bytes.size(), is_marked, now);
+    watch->is_report_due = watch->is_report_due || is_marked;
+  } else if (is_marked && error == ENOBUFS) {
+    backlog.skip_mark();
+  } else if (is_marked) {
+    // Whether this send has taken a number depends on the error and on the kernel's version.
+    (void)socket.number_marks();
+    backlog.restart();
+  }
+  return error;
 }
 
 Sender::GsoRefusal* Sender::find_refusal(const IpAddress& to) {

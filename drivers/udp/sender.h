@@ -9,19 +9,24 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <utility>
 
 #include "dataplane/net/stack.h"
 #include "drivers/port.h"
+#include "drivers/udp/backlog.h"
 #include "drivers/udp/socket.h"
 
 namespace ringroad::udp_port {
 
 class Sender {
  public:
-  // Both outlive it. The sockets change only after discard().
+  // Both outlive it. The sockets change only after forget_sockets().
   Sender(const std::vector<Socket>& sockets, PortStatistics& statistics)
       : sockets_(sockets), statistics_(statistics) {}
 
+  // How many datagrams the next commit for `to` should have at most. 0: enough wait in the kernel.
+  std::size_t datagrams_allowed(const IpEndpoint& from, const IpEndpoint& to,
+                                std::size_t bytes_max);
   // Room for as many datagrams of `bytes_max`, below 64 KB, as the next system call can take, and
   // at least for one. Empty while a socket is full.
   std::span<std::byte> claim(std::size_t bytes_max);
@@ -34,7 +39,18 @@ class Sender {
   void flush();
   // Null: the latest flush() left nothing.
   const Socket* full_socket() const { return full_socket_; }
-  void discard();
+  void forget_sockets();
+
+  // Null if the socket reports no marks.
+  Backlog* backlog_of(const Socket& socket) {
+    Watch* const watch = watch_of(socket);
+    return watch == nullptr ? nullptr : &watch->backlog;
+  }
+  // Whether a mark was sent on the socket, or a peer was held, since the previous call.
+  bool take_report_due(const Socket& socket) {
+    Watch* const watch = watch_of(socket);
+    return watch != nullptr && std::exchange(watch->is_report_due, false);
+  }
 
   // As PortQueue::unroutable().
   std::uint64_t unroutable() const { return unroutable_; }
@@ -58,7 +74,22 @@ class Sender {
     std::uint32_t single_sends_left = 0;
   };
 
+  // The kernel's queue of one socket for frames.
+  struct Watch {
+    bool is_report_due = false;
+    std::size_t unchecked_bytes = 0;  // sent since the clock was read
+    Nanos next_check;                 // of the socket's queued bytes
+    Backlog backlog;
+  };
+
+  Watch* watch_of(const Socket& socket) {
+    const auto index = static_cast<std::size_t>(&socket - sockets_.data());
+    return socket.reports_marks && index < watches_.size() ? &watches_[index] : nullptr;
+  }
+  void discard();
   bool send(Run& run);
+  int send_datagrams(const Run& run, std::span<std::byte> bytes);
+  int send_watched(const Run& run, std::span<std::byte> bytes);
   GsoRefusal* find_refusal(const IpAddress& to);
   bool should_try_gso(const IpAddress& to);
   void on_gso_refused(const IpAddress& to);
@@ -69,6 +100,7 @@ class Sender {
   std::size_t refusals_added_ = 0;
   std::uint64_t unroutable_ = 0;
   const Socket* full_socket_ = nullptr;
+  std::array<Watch, 2> watches_;  // by socket: those for IPv4 and IPv6 frames come first
 
   std::array<Run, kRunsToFlush + kSegmentsMax> runs_;  // each datagram of a commit may start one
   std::size_t run_count_ = 0;

@@ -2,9 +2,12 @@
 
 #include <ifaddrs.h>
 #include <linux/filter.h>
+#include <linux/net_tstamp.h>
 #include <linux/sock_diag.h>
+#include <linux/sockios.h>
 #include <net/if.h>
 #include <netinet/udp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -129,6 +132,20 @@ std::uint32_t Socket::drops() const {
   return counters[SK_MEMINFO_DROPS];
 }
 
+std::uint32_t Socket::queued_bytes() const {
+  std::uint32_t bytes = 0;
+  (void)::ioctl(descriptor.get(), SIOCOUTQ, &bytes);
+  return bytes;
+}
+
+// Without SOF_TIMESTAMPING_SOFTWARE, reads get no control message with a time, for which they have
+// no room.
+bool Socket::number_marks() const {
+  constexpr int kFlags = SOF_TIMESTAMPING_OPT_ID | SOF_TIMESTAMPING_OPT_TSONLY;
+  return set_option(*this, SOL_SOCKET, SO_TIMESTAMPING, 0) &&
+         set_option(*this, SOL_SOCKET, SO_TIMESTAMPING, kFlags);
+}
+
 absl::StatusOr<std::vector<Socket>> open_frame_sockets(const IpEndpoint& local, std::uint16_t count,
                                                        std::uint8_t dscp) {
   const unsigned interface = interface_of(local.address).index;
@@ -138,6 +155,7 @@ absl::StatusOr<std::vector<Socket>> open_frame_sockets(const IpEndpoint& local, 
   while (sockets.size() < count) {
     auto socket = bind_socket(local, interface, count > 1 ? SO_REUSEPORT : 0);
     if (!socket.ok()) return socket.status();
+    socket->reports_marks = socket->number_marks();
     tune_for_frames(sockets.emplace_back(*std::move(socket)), dscp);
   }
   if (count > 1) steer_by_lane(sockets.front());

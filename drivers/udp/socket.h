@@ -37,10 +37,15 @@ struct Socket {
   FileDescriptor descriptor;
   IpEndpoint local;
   unsigned interface = 0;
+  bool reports_marks = false;  // see Backlog
 
   std::uint32_t receive_buffer_bytes() const;
   // Datagrams that the kernel has dropped because the receive buffer was full.
   std::uint32_t drops() const;
+  // The memory of the sent datagrams that the kernel still holds.
+  std::uint32_t queued_bytes() const;
+  // Has the kernel number marked sends from 0, and report them in the error queue. False: it can't.
+  bool number_marks() const;
 };
 
 // `count` sockets on one endpoint. Socket n receives the frames of lane n. Errors name the fix.

@@ -15,6 +15,7 @@ foreach program, parts : {
   'kernel': {
     'dependencies': [drivers_dep],
     'tests': {
+      'udp_backlog': files('drivers/udp_backlog_test.cc'),
       'udp_sender': files('drivers/udp_sender_test.cc'),
       'ping': files('ping/ping_test.cc'),
     },

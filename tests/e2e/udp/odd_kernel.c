@@ -1,5 +1,5 @@
 /* Preloaded into a dataplane, to stand for kernels that a test cannot configure.
- * ODD_KERNEL=small: net.core.rmem_max and wmem_max are 32 KB.
+ * ODD_KERNEL=small: net.core.rmem_max and wmem_max are 32 KB, and sends are not reported.
  * ODD_KERNEL=eio: the driver answers GSO with EIO. */
 #include <errno.h>
 #include <netinet/udp.h>
@@ -20,6 +20,10 @@ int setsockopt(int socket, int level, int name, const void* value, socklen_t siz
       name == SO_RCVBUF || name == SO_RCVBUFFORCE || name == SO_SNDBUF || name == SO_SNDBUFFORCE;
   if (level == SOL_SOCKET && is_size && is_mode("small")) {
     value = &kSmall;
+  }
+  if (level == SOL_SOCKET && name == SO_TIMESTAMPING && is_mode("small")) {
+    errno = ENOPROTOOPT;
+    return -1;
   }
   return (int)syscall(SYS_setsockopt, socket, level, name, value, size);
 }

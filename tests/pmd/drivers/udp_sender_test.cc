@@ -7,6 +7,8 @@
 
 #include "dataplane/base/prng.h"
 #include "dataplane/net/socket_packets.h"
+#include "dataplane/system/clock.h"
+#include "drivers/udp/receiver.h"
 #include "drivers/udp/sender.h"
 
 namespace ringroad::udp_port {
@@ -75,6 +77,44 @@ TEST(UdpSender, AnyMixOfSizesAndFamiliesArrivesUnchanged) {
     sender->flush();
     for (const auto& [to, payload] : sent) ASSERT_EQ(next_datagram(*to), payload) << round;
     EXPECT_EQ(statistics.packets_sent, round * sent.size());
+  }
+}
+
+// Loopback queues nothing, so the test turns the limits on, and reads the reports late.
+TEST(UdpSender, APeerIsHeldUntilTheKernelReportsItsMarks) {
+  for (const IpAddress& address :
+       {IpAddress{Ipv4Address{INADDR_LOOPBACK}}, std::bit_cast<IpAddress>(in6addr_loopback)}) {
+    std::vector<Socket> sockets;
+    for (int i = 0; i < 3; ++i) add_socket(sockets, address);
+    if (sockets.empty()) continue;
+    sockets[0].reports_marks = sockets[0].number_marks();
+    const Socket &own = sockets[0], &peer = sockets[1], &other = sockets[2];
+    const Socket invalid{FileDescriptor{}, {address, 0}};
+    PortStatistics statistics;
+    const auto sender = std::make_unique<Sender>(sockets, statistics);
+    const auto receiver = std::make_unique<Receiver>(nullptr, MacAddress{});
+    Backlog* const backlog = sender->backlog_of(own);
+    ASSERT_NE(backlog, nullptr);
+    std::array<std::byte, 1'400> payload{};
+    const auto is_held = [&](const Socket& to) {
+      return sender->datagrams_allowed(own.local, to.local, payload.size()) == 0;
+    };
+    for (int round = 0; round < 6; ++round) {
+      // A failed send with a mark starts the numbers again.
+      if (round % 2 == 1) commit_datagram(*sender, own, invalid, payload);
+      // Nobody is held before the first report.
+      int sent = 0;
+      for (; sent < (round == 0 ? 16 : 10'000) && !is_held(peer); ++sent) {
+        backlog->on_socket_bytes(1 << 20, monotonic_now() + seconds(600));
+        commit_datagram(*sender, own, peer, payload);
+        sender->flush();
+      }
+      EXPECT_LT(sent, 10'000) << round;
+      EXPECT_FALSE(is_held(other));
+      std::array<rte_mbuf*, 256> packets{};
+      EXPECT_EQ(receiver->take_errors(own, backlog, packets), 0U);
+      EXPECT_FALSE(is_held(peer)) << round;
+    }
   }
 }
 
