@@ -19,7 +19,7 @@ constexpr Nanos kShrinkTime = milliseconds(5);    // in which a limit loses half
 constexpr std::uint64_t kRoundLimits = 6;  // that leave in one round of BacklogFloor
 constexpr std::uint64_t kFloorMin = 2'048;
 constexpr Nanos kRoundMin = milliseconds(10), kRoundGapMax = milliseconds(200);
-constexpr Nanos kTrialPause = milliseconds(500);
+constexpr Nanos kTrialPause = milliseconds(500), kFloorHalfLife = milliseconds(100);
 
 }  // namespace
 
@@ -54,6 +54,14 @@ void BacklogFloor::on_left(std::uint64_t bytes, std::uint64_t limit, Nanos now) 
   stale_bytes_ = mean * 3 / 2;
 }
 
+void BacklogFloor::maybe_shrink(Nanos now) {
+  const std::int64_t halvings = (now - needed_at_).count / kFloorHalfLife.count;
+  if (halvings <= 0) return;
+  bytes_ >>= std::min<std::int64_t>(halvings, 63);
+  if (bytes_ < kFloorMin) bytes_ = 0;
+  needed_at_ = now;
+}
+
 void Backlog::on_socket_bytes(std::uint64_t bytes, Nanos now) {
   if (bytes >= kSocketBytesMin) on_until_ = now + kOnFor;
   is_on_ = now < on_until_;
@@ -67,6 +75,7 @@ std::size_t Backlog::room(const IpEndpoint& to, std::size_t frame_bytes, Nanos n
   if (gone < peer.marked && peer.sent - gone >= limit_of(peer)) {
     if (now - peer.heard_at < kReportTimeout) {
       peer.was_held = true;
+      floor_.on_held(now);
       on_until_ = now + kOnFor;
       return 0;
     }
@@ -113,6 +122,7 @@ void Backlog::on_report(std::uint32_t id, Nanos now) {
   if (mark.peer == nullptr || mark.id != id || mark.end <= mark.peer->left) return;
   Peer& peer = *mark.peer;
   if (peer.was_held) floor_.on_left(mark.end - peer.left, limit_of(peer), now);
+  floor_.maybe_shrink(now);
   peer.left = mark.end;
   peer.excused = 0;  // what has timed out was only slow
   peer.heard_at = now;

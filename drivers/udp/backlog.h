@@ -27,6 +27,9 @@ class BacklogFloor {
   std::uint64_t bytes() const { return bytes_; }
   // `bytes` have left for a peer that had to wait at `limit`.
   void on_left(std::uint64_t bytes, std::uint64_t limit, Nanos now);
+  void on_held(Nanos now) { needed_at_ = now; }
+  // A bound that holds nobody gets no measurements, so it shrinks with time.
+  void maybe_shrink(Nanos now);
 
  private:
   struct Round {
@@ -38,7 +41,7 @@ class BacklogFloor {
   Round round_;
   std::uint64_t stale_bytes_ = 0;  // sent under the previous bound; the next round leaves them out
   double previous_limit_ = 0, previous_rate_ = 0;
-  Nanos reported_, next_trial_;
+  Nanos reported_, needed_at_, next_trial_;
 };
 
 class Backlog {

@@ -50,6 +50,7 @@ class BusyHost {
   }
 
   std::vector<Interface> interfaces;
+  std::uint64_t window_bytes_max = kWindowBytes;
 
  private:
   static constexpr Nanos kStep = microseconds(50);
@@ -101,7 +102,7 @@ class BusyHost {
     for (std::size_t i = 0; i < flows_.size(); ++i) {
       Flow& flow = flows_[i];
       const IpEndpoint to{Ipv4Address{static_cast<std::uint32_t>(i + 1)}, 1};
-      while (flow.queued < flow.window) {
+      while (flow.queued < std::min(flow.window, window_bytes_max)) {
         const std::uint64_t frames =
             std::min<std::size_t>(backlog_->room(to, kFrameBytes, now_), 44);
         if (frames == 0) break;
@@ -191,6 +192,15 @@ TEST_P(UdpBacklog, AnotherSocketsLongQueueLeavesAShare) {
     host.interfaces[0].foreign_bytes = 0;
     expect_short_wait(settle(host)[0]);
   }
+}
+
+TEST_P(UdpBacklog, AFloorAboveTheCongestionWindowIsForgotten) {
+  BusyHost host({{10'000, 2 << 20}}, {0});
+  settle(host);
+  host.interfaces[0] = {GetParam()};
+  host.window_bytes_max = GetParam() * 125 * 20;  // 20 ms
+  host.run(seconds(4));                           // the FIFO drains
+  expect_short_wait(settle(host)[0]);
 }
 
 TEST_P(UdpBacklog, AnInterfaceWithoutReportsHasItsFullRate) {
