@@ -28,7 +28,8 @@
  * Backpressure. A call that finds no room does nothing and returns DIST_NET_WOULD_BLOCK at once.
  * dist_net_last_error() and dist_net_error_details() name the node, the priority and the full
  * queue. dist_net_wait() returns when there may be room again, and dist_net_send_within() waits for
- * it itself.
+ * it itself. A priority leaves a sixteenth of a node's quota for each more urgent one that the
+ * context has used.
  *
  * Broadcasts. While a node is at its limit of messages (DIST_NET_REASON_QUOTA_MESSAGES), a
  * broadcast is refused for all nodes, and the error names that node. So a sender that tries again

@@ -187,7 +187,8 @@ int Sender::send_datagrams(const Run& run, std::span<std::byte> bytes) {
 int Sender::send_watched(const Run& run, std::span<std::byte> bytes) {
   const Socket& socket = *run.socket;
   Watch* const watch = watch_of(socket);
-  if (watch != nullptr && (watch->unchecked_bytes += bytes.size()) >= kCheckBytes) {
+  if (watch != nullptr) watch->unchecked_bytes += bytes.size();
+  if (watch != nullptr && watch->unchecked_bytes >= kCheckBytes) {
     watch->unchecked_bytes = 0;
     if (const Nanos now = monotonic_now(); now >= watch->next_check) {
       watch->next_check = now + Backlog::kWait;

@@ -26,7 +26,7 @@ class BusyHost {
   };
 
   // Peer n uses interface routes[n]. The loop runs once in `pass`.
-  BusyHost(std::vector<Interface> all, std::vector<std::size_t> routes, Nanos pass = kStep)
+  BusyHost(std::vector<Interface> all, const std::vector<std::size_t>& routes, Nanos pass = kStep)
       : interfaces(std::move(all)), fifos_(interfaces.size()), pass_(pass) {
     for (const std::size_t route : routes) flows_.push_back({.route = route});
     backlog_->on_socket_bytes(kWindowBytes, now_);
