@@ -6,6 +6,8 @@ namespace {
 constexpr std::int64_t kFlushWeight = 8;  // a flush counts for one part of so many
 // Under load, each member is behind for a moment.
 constexpr Nanos kCatchingUpAfter = seconds(1);
+// A node that needs so long to reach what was committed does not follow closely.
+constexpr Nanos kLagMax = seconds(2);
 }  // namespace
 
 void Vitals::look(const Sight& sight, Nanos now) {
@@ -14,6 +16,8 @@ void Vitals::look(const Sight& sight, Nanos now) {
   seen_ = sight;
   if (sight.applied >= target_) {
     const bool lacks_some = sight.committed_by_leader > sight.applied;
+    const bool lags = target_ != raft::Index{} && now - target_since_ >= kLagMax;
+    if (!lags) behind_since_ = now;
     target_ = lacks_some ? sight.committed_by_leader : raft::Index{};
     target_since_ = now;
   }

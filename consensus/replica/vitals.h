@@ -39,9 +39,10 @@ class Vitals {
   // The node has applied an entry that it proposed itself.
   void on_own_commit(Nanos now) { own_commit_at_ = now; }
 
-  // For how long the node has lacked committed entries without a break.
+  // For how long the node has lacked committed entries without a break. To reach within a moment
+  // what the leader had committed counts as a break.
   Nanos behind_for(Nanos now) const {
-    return target_ == raft::Index{} ? Nanos{} : now - target_since_;
+    return target_ == raft::Index{} ? Nanos{} : now - behind_since_;
   }
   // For how long the leases' clock has stood still here, whether or not it is needed.
   Nanos since_clock(Nanos now) const { return now - clock_moved_at_; }
@@ -59,7 +60,7 @@ class Vitals {
  private:
   // What the leader had committed at `target_since_`, until the node has it; 0: it had all.
   raft::Index target_;
-  Nanos target_since_;
+  Nanos target_since_, behind_since_;
   Sight seen_;
   Nanos own_commit_at_, caught_up_some_at_;
   Nanos clock_;

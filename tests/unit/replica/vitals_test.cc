@@ -25,6 +25,23 @@ TEST(Vitals, ANodeThatFollowsCloselyIsNotBehindThoughItNeverHasAll) {
   }
 }
 
+TEST(Vitals, ANodeThatFallsEverFurtherBehindStaysBehindUntilItFollowsClosely) {
+  for (const std::uint64_t slowdown : {3, 4, 10}) {
+    Vitals vitals({});
+    const auto at = [](std::uint64_t tenths) {
+      return milliseconds(static_cast<std::int64_t>(tenths) * 100);
+    };
+    for (std::uint64_t i = 1; i <= 600; ++i) {
+      vitals.look({.applied = Index{i}, .committed_by_leader = Index{i * slowdown}}, at(i));
+      EXPECT_GE(vitals.behind_for(at(i)).count, (at(i) - seconds(3)).count) << slowdown;
+    }
+    for (std::uint64_t i = 601; i <= 602; ++i) {
+      vitals.look({.applied = Index{i * 100}, .committed_by_leader = Index{i * 100 + 1}}, at(i));
+    }
+    EXPECT_EQ(vitals.behind_for(at(602)), Nanos{});
+  }
+}
+
 TEST(Vitals, TheClockStandsStillOnlyWhileSomebodyNeedsIt) {
   Vitals vitals(seconds(1));
   vitals.look({}, seconds(100));
