@@ -17,6 +17,10 @@ class Outbox {
   virtual void send(const raft::Message& message) = 0;
   // The Byzantine mode's (consensus/byzantine/items.h); copied. False: no room now.
   virtual bool send_bytes(NodeId /*to*/, std::span<const std::byte> /*message*/) { return false; }
+  // Likewise, for a short message that may pass the entries and snapshots that wait for the link.
+  virtual bool send_urgent(NodeId to, std::span<const std::byte> message) {
+    return send_bytes(to, message);
+  }
   // The link to the peer is up.
   virtual bool is_connected(NodeId peer) const = 0;
   // The link's smoothed round trip, with the path's queue. It stays while the link is down. 0: none

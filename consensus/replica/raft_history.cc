@@ -78,7 +78,9 @@ void RaftReplica::send_to_keeper(NodeId peer, const stream::PeerMessage& message
     bytes.assign(stamp.begin(), stamp.end());
   }
   machine::append_item(message, bytes);
-  (void)outbox_.send_bytes(peer, bytes);  // it is asked for again
+  // A message that is refused is asked for again.
+  const bool is_urgent = message.type == stream::PeerMessage::Type::kRenewed;
+  (void)(is_urgent ? outbox_.send_urgent(peer, bytes) : outbox_.send_bytes(peer, bytes));
 }
 
 // ---- peers' stamps ----

@@ -44,6 +44,8 @@ void RaftReplica::on_stream_message(NodeId from, const stream::PeerMessage& mess
       reports_.on_earlier_release(from, now_);
     }
     if (message.type == Type::kHello) keeper_host_.send(from, {.type = Type::kWelcome});
+  } else if (message.type == Type::kRenewed) {
+    if (from == leader_) on_renewed(message.items);
   } else if (message.type == Type::kSurvey) {
     keeper_host_.send(from, report_on(message));
   } else if (message.type == Type::kReport) {

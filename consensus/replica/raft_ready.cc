@@ -156,7 +156,7 @@ std::span<const raft::Entry> RaftReplica::apply(std::span<const raft::Entry> ent
       machine_->note_members({entry.term, entry.index}, all_members());
       continue;
     }
-    apply_command(entry.index, entry.term, entry.payload(), true);
+    note_renewal(entry, apply_command(entry.index, entry.term, entry.payload(), true));
     if (is_stopped()) break;
     if (request_of_kind(entry, machine::Kind::kTakeDigest)) begin_digest();
     if (entry.term == raft_->term() && clock_term_ != entry.term) {

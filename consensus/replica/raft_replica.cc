@@ -151,7 +151,8 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   maybe_probe(all_members().contains(self()));
   repeat_lost_requests();
   const bool is_settling = awaits_downtime();
-  if (!is_settling) work += propose_requests();
+  // Leases and sessions do not count downtime, so their renewals need not wait for it.
+  work += is_settling ? propose_from(to_renew_) : propose_requests();
   if (!is_settling || wants_room()) {
     work += start_reads(raft::ReadMode::kLease);
     work += start_reads(raft::ReadMode::kSafe);
@@ -165,6 +166,7 @@ std::uint32_t RaftReplica::poll(Nanos now) {
     ++work;
     if (is_stopped()) return work;
   }
+  confirm_renewals();
   work += answer_reads();
   work += answer_watches();
   work += close_sessions();

@@ -3,7 +3,8 @@
 // Files: raft_start.cc, raft_replica.cc (inputs, time), raft_ready.cc (the batch),
 // raft_snapshots.cc, raft_memory.cc (the bound of the log, and who has enough memory to join),
 // raft_members.cc (members, and who should lead), raft_levels.cc (when streams begin),
-// raft_history.cc (one history, and digests), raft_time.cc (downtime and planned restarts).
+// raft_history.cc (one history, and digests), raft_time.cc (downtime and planned restarts),
+// raft_renewals.cc (the leader confirms renewals).
 #pragma once
 
 #include "consensus/core/codec.h"
@@ -151,6 +152,11 @@ class RaftReplica final : public Replica {
   bool is_back(NodeId node) const;
   void report_absences();
 
+  // raft_renewals.cc
+  void note_renewal(const raft::Entry& entry, const machine::Answer& result);
+  void confirm_renewals();
+  void on_renewed(machine::Bytes items);
+
   // raft_levels.cc
   bool may_raise_level() const override { return true; }
   raft::NodeSet linked_members() const override;
@@ -241,6 +247,7 @@ class RaftReplica final : public Replica {
   bool has_lost_to_leader_ = false;
   Nanos repeat_lost_at_;
   std::array<Sequel, kJobs> sequels_;
+  std::map<NodeId, std::vector<std::byte>> to_confirm_;  // leader: the renewals of this pass
 
   bool is_damaged_ = false;  // the latest snapshot: another one takes its place at once
   std::uint64_t bytes_since_snapshot_ = 0;  // applied

@@ -274,6 +274,10 @@ class Replica {
 
   // replica_requests.cc
   std::uint32_t propose_requests();
+  std::uint32_t propose_from(std::deque<RequestSlot>& queue);
+  std::deque<RequestSlot>& queue_for(const Request& request) {
+    return is_renewal(request.kind) ? to_renew_ : to_propose_;
+  }
   std::vector<RequestSlot>& to_read(raft::ReadMode mode) {
     return to_read_[static_cast<std::size_t>(mode)];
   }
@@ -286,7 +290,8 @@ class Replica {
   std::uint32_t answer_postponed();
   std::string describe_refusal(const machine::Request& request, const machine::Answer& result);
   std::uint32_t update_readings();
-  void apply_command(Index index, Term term, std::span<const std::byte> entry, bool may_be_own);
+  machine::Answer apply_command(Index index, Term term, std::span<const std::byte> entry,
+                                bool may_be_own);
   void answer_command(std::span<const std::byte> entry, const machine::Answer& result);
   std::uint32_t expire();
   void answer(RequestSlot slot, RegistryOutcome outcome, const machine::Answer& answer,
@@ -399,10 +404,10 @@ class Replica {
   std::uint64_t bytes_since_piece_ = 0;  // applied
 
   RequestTable requests_;
-  std::deque<RequestSlot> to_propose_;
-  std::deque<RequestSlot> held_writes_;    // of keys, until the log has space
-  std::set<std::uint32_t> held_programs_;  // the places of those
-  std::deque<RequestSlot> postponed_;      // queries that are due, and wait for a later pass
+  std::deque<RequestSlot> to_renew_, to_propose_;  // renewals go first
+  std::deque<RequestSlot> held_writes_;            // of keys, until the log has space
+  std::set<std::uint32_t> held_programs_;          // the places of those
+  std::deque<RequestSlot> postponed_;  // queries that are due, and wait for a later pass
   std::uint64_t query_work_ = 0, apply_work_ = 0;  // of this pass
   std::uint64_t command_work_ = 0;                 // of the latest command
   std::uint64_t memory_before_ = 0;                // the state's, before the latest command

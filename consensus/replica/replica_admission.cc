@@ -45,7 +45,7 @@ void Replica::submit_of_registry(RequestSlot slot, const machine::Request& comma
   const bool waits = adds_to_registry(command)
                          ? !held_writes_.empty() || is_log_nearly_full()
                          : deletes && held_programs_.contains(request.program.place);
-  if (!waits) return to_propose_.push_back(slot);
+  if (!waits) return queue_for(request).push_back(slot);
   request.met_full_log = true;
   held_writes_.push_back(slot);
   held_programs_.insert(request.program.place);

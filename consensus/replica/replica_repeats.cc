@@ -66,7 +66,7 @@ void Replica::repeat(RequestSlot slot) {
   Request& request = requests_.at(slot);
   if (request.is_abandoned) return answer(slot, RegistryOutcome::kTimedOut, {});
   request.state = Request::State::kQueued;
-  to_propose_.push_back(slot);
+  queue_for(request).push_back(slot);
 }
 
 // At a request's deadline. True: its client has been answered, and the request stays.

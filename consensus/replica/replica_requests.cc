@@ -1,6 +1,7 @@
 // Requests of clients. A command goes through the log and is answered when this node applies it. A
 // query waits until this node has applied the entries that it must see. Each request gets one
 // answer, at its deadline at the latest. The answer says whether a command may still take effect.
+// A renewal can be answered before this node applies it: see raft_renewals.cc.
 #include <algorithm>
 #include <iterator>
 
@@ -101,16 +102,21 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
 
 std::uint32_t Replica::propose_requests() {
   admit_commands();
+  const std::uint32_t renewals = propose_from(to_renew_);
+  return renewals + propose_from(to_propose_);
+}
+
+std::uint32_t Replica::propose_from(std::deque<RequestSlot>& queue) {
   std::uint32_t proposed = 0;
   // A link's room changes only after the pass, when the proposals have been sent.
   const std::uint64_t pass_bytes_max =
       may_lose_proposals() ? kForwardedBytesPerPass : raft::kNoLimit;
   std::uint64_t pass_bytes = 0;
-  while (!to_propose_.empty() && pass_bytes < pass_bytes_max && may_propose()) {
+  while (!queue.empty() && pass_bytes < pass_bytes_max && may_propose()) {
     proposal_.clear();
     std::uint64_t bytes = 0;
     std::size_t taken = 0;
-    for (const RequestSlot slot : to_propose_) {
+    for (const RequestSlot slot : queue) {
       if (proposal_.size() == config_.batch_requests_max) break;
       const Request* const request = requests_.find(slot);
       if (request != nullptr) {
@@ -121,7 +127,7 @@ std::uint32_t Replica::propose_requests() {
       }
       ++taken;
     }
-    const auto end = to_propose_.begin() + static_cast<std::ptrdiff_t>(taken);
+    const auto end = queue.begin() + static_cast<std::ptrdiff_t>(taken);
     const bool is_full = leader_ == config_.raft.id && is_log_full();
     const raft::StepResult result = proposal_.empty() ? raft::StepResult::kOk
                                     : is_full         ? raft::StepResult::kUncommittedBound
@@ -129,12 +135,12 @@ std::uint32_t Replica::propose_requests() {
     const bool is_refused = result == raft::StepResult::kNotMember;
     if (result != raft::StepResult::kOk && !is_refused) {
       const bool is_bound = result == raft::StepResult::kUncommittedBound;
-      for (auto at = to_propose_.begin(); at != end; ++at) {
+      for (auto at = queue.begin(); at != end; ++at) {
         if (Request* const request = requests_.find(*at)) request->met_full_log = is_bound;
       }
       return proposed;
     }
-    for (auto at = to_propose_.begin(); at != end; ++at) {
+    for (auto at = queue.begin(); at != end; ++at) {
       Request* const request = requests_.find(*at);
       if (request == nullptr) continue;
       if (is_refused) {
@@ -149,7 +155,7 @@ std::uint32_t Replica::propose_requests() {
       has_proposed_ = true;
       ++proposed;
     }
-    to_propose_.erase(to_propose_.begin(), end);
+    queue.erase(queue.begin(), end);
     pass_bytes += bytes;
   }
   counts_.proposals_sent += proposed;
@@ -157,8 +163,8 @@ std::uint32_t Replica::propose_requests() {
 }
 
 // May stop the replica.
-void Replica::apply_command(Index index, Term term, std::span<const std::byte> entry,
-                            bool may_be_own) {
+machine::Answer Replica::apply_command(Index index, Term term, std::span<const std::byte> entry,
+                                       bool may_be_own) {
   const auto request = entry.subspan(std::min(entry.size(), kEnvelopeBytes));
   const machine::Level level = machine_->level();
   const std::uint64_t work = machine_->work();
@@ -167,13 +173,15 @@ void Replica::apply_command(Index index, Term term, std::span<const std::byte> e
   command_work_ = machine_->work() - work;
   apply_work_ += command_work_;
   if (machine_->is_halted()) {
-    return stop("the cluster uses commands that this program does not know: upgrade it",
-                StopCause::kNeedsUpgrade);
+    stop("the cluster uses commands that this program does not know: upgrade it",
+         StopCause::kNeedsUpgrade);
+    return result;
   }
   if (machine_->level() != level) on_new_streams();
   take_stream_news();
   if (may_be_own) answer_command(entry, result);
   vitals_.on_clock(machine_->cluster_time(), now_);
+  return result;
 }
 
 void Replica::answer_command(std::span<const std::byte> entry, const machine::Answer& result) {

@@ -112,6 +112,10 @@ struct Request {
   machine::Request decoded() const;
 };
 
+inline bool is_renewal(machine::Kind kind) {
+  return kind == machine::Kind::kKeepLease || kind == machine::Kind::kKeepSession;
+}
+
 // Entries, or many results of jobs.
 inline bool is_stream_write(const machine::Request& request) {
   const bool settles =

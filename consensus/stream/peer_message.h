@@ -32,6 +32,7 @@ struct PeerMessage {
     kCompare,   // `token` is the digest of its entries from `first` to `last`. Items: the name
     kDigest,    // the reply, likewise. It may end earlier; `last` 0: the sender lacks `first`
     kSlowDown,  // from the leader. `first` 1: its log is nearly full; 0: it no longer is
+    kRenewed,   // from the leader. Items: the receiver's renewals that it has applied
   };
   // A kHello with this token asks for a kWelcome with the token, and with the bytes of state that
   // its sender can hold as `first`. Earlier releases send a plain one.
@@ -55,7 +56,7 @@ template <typename C, Coded<PeerMessage> M>
 void code(C& c, M& m) {
   std::uint16_t front = PeerMessage::kFront;
   c.number(front);
-  code_enum(c, m.type, 13);
+  code_enum(c, m.type, 14);
   c.zeros(1);
   code_id(c, m.level);
   code_id(c, m.stream);

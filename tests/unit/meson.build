@@ -96,8 +96,9 @@ unit_programs = {
     'suite': 'sim',
     'tests': {
       'replica': ['replica', ['replica_disk', 'replica_members', 'replica_programs',
-        'replica_readings', 'replica_repeats', 'replica_snapshots', 'replica_time', 'replica',
-        'vitals', 'watches', 'byzantine', 'byzantine_paths', 'message_parts']],
+        'replica_readings', 'replica_renewals', 'replica_repeats', 'replica_snapshots',
+        'replica_time', 'replica', 'vitals', 'watches', 'byzantine', 'byzantine_paths',
+        'message_parts']],
       'stream': ['stream', ['index', 'cluster', 'rights', 'durability', 'zones', 'comparison',
         'overload']],
     },

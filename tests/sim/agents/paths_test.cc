@@ -76,6 +76,31 @@ TEST(Paths, AnAgentIsSureOfItsLeaseFromTheStart) {
   EXPECT_FALSE(team.run_until([&] { return !presence.surely_has(lease); }, seconds(10)));
 }
 
+// The simulated wire has one queue. A short window stands in for BulkQueue, which lets the
+// confirmations of renewals pass.
+TEST(Paths, AnAgentKeepsItsLeaseWhileItsMemberIsBehindABurst) {
+  for (const std::uint64_t megabits : {2, 5, 10}) {
+    SCOPED_TRACE(join(std::to_string(megabits), " Mb/s"));
+    World world(megabits);
+    consensus::ReplicaConfig config;
+    config.raft.append_bytes_max = 32 << 10;
+    config.raft.inflight_bytes_max = 64 << 10;
+    world.set_paths({.round_trip = microseconds(100)}, config);
+    const std::uint16_t leader = world.cluster.leader(), slow = world.cluster.follower();
+    world.cluster.set_path(
+        leader, slow, {.round_trip = milliseconds(30), .bits_per_second = megabits * 1'000'000});
+    const Presence& presence = world.open("idle", slow).presence();
+    const machine::LeaseId lease = presence.lease();
+    const std::string value(25'000, '.');
+    for (std::uint64_t i = 0; i < megabits * 40; ++i) {  // for 8 s of the path
+      world.cluster.ask(leader, machine::put("key", value));
+    }
+    EXPECT_FALSE(world.run_until([&] { return !presence.surely_has(lease); }, seconds(7)));
+    EXPECT_GT(world.cluster.any(slow).counts().behind_for, seconds(3));
+    EXPECT_NE(world.cluster.any(leader).machine().state().registry.leases().find(lease), nullptr);
+  }
+}
+
 TEST(Paths, AReceiverOnAFarNodeIsWaitedForLongerThanALocalOne) {
   Courier courier([](const Address&, Bytes, std::uint64_t) { return DIST_NET_WOULD_BLOCK; }, 1,
                   1024);

@@ -172,8 +172,8 @@ void World::set_earlier_release(bool is_earlier) {
   cluster.heal();
 }
 
-void World::set_paths(const consensus::ReplicaCluster::Path& path) {
-  consensus::ReplicaConfig config = consensus::short_log_of_streams();
+void World::set_paths(const consensus::ReplicaCluster::Path& path,
+                      consensus::ReplicaConfig config) {
   config.raft.follows_round_trips = true;
   config.raft.read_mode = raft::ReadMode::kLease;
   cluster.configure(config);

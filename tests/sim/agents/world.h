@@ -30,7 +30,8 @@ class World {
   void set_earlier_release(bool is_earlier);
 
   // Sets the path between all nodes, whose timers then follow it. Call it before the first open().
-  void set_paths(const consensus::ReplicaCluster::Path& path);
+  void set_paths(const consensus::ReplicaCluster::Path& path,
+                 consensus::ReplicaConfig config = consensus::short_log_of_streams());
 
   void each_step(std::function<void()> action) { actions_.push_back(std::move(action)); }
   void step();
