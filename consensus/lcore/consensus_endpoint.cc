@@ -17,7 +17,6 @@ constexpr std::uint32_t kBurst = 64;
 // Within a session, a link's round trip changes without notice, and so does its limit, with the
 // MTU.
 constexpr Nanos kLinkLimitInterval = milliseconds(25);
-constexpr Priority kConsensusPriority{0};
 constexpr Priority kAnswerPriority{1};
 
 LcoreBuffer* take_warm(LcoreBuffers& buffers) {
@@ -157,6 +156,7 @@ void ConsensusEndpoint::publish_links(Nanos now) {
 std::uint32_t ConsensusEndpoint::poll(Nanos now, Sender& sender) {
   if (now >= publish_links_at_ || node_.changes() != node_changes_) publish_links(now);
   std::uint32_t work = 0;
+  for (const NodeId peer : raft::NodeSet{has_bulk_}) work += send_bulk(peer, now, sender);
   std::size_t kept = 0;
   for (std::size_t i = 0; i < waiting_count_; ++i) {
     if (!answer(waiting_[i])) waiting_[kept++] = waiting_[i];
@@ -167,8 +167,11 @@ std::uint32_t ConsensusEndpoint::poll(Nanos now, Sender& sender) {
     LcoreBuffer* const buffer = outbound_.take_full();
     if (buffer == nullptr) break;
     ++work;
-    if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
+    if (buffer->kind == LcoreBuffer::Kind::kPeerMessage && buffer->is_urgent) {
       send(buffer, sender);
+    } else if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
+      bulk_[buffer->node.value - 1U].push(buffer);
+      send_bulk(buffer->node, now, sender);
     } else if (!answer(buffer)) {
       if (waiting_count_ == kAnswersWaiting) drop_oldest_answers();
       waiting_[waiting_count_++] = buffer;
@@ -183,6 +186,19 @@ void ConsensusEndpoint::drop_oldest_answers() {
   give_back(waiting_[0]);
   std::move(waiting_.begin() + 1, waiting_.end(), waiting_.begin());
   --waiting_count_;
+}
+
+std::uint32_t ConsensusEndpoint::send_bulk(NodeId peer, Nanos now, Sender& sender) {
+  BulkQueue& queue = bulk_[peer.value - 1U];
+  const Link* const link = node_.link(peer);
+  std::uint32_t sent = 0;
+  for (; LcoreBuffer* const buffer = queue.poll_message(link, now); ++sent) send(buffer, sender);
+  if (queue.empty()) {
+    has_bulk_.erase(peer);
+  } else {
+    has_bulk_.insert(peer);
+  }
+  return sent;
 }
 
 void ConsensusEndpoint::send(LcoreBuffer* buffer, Sender& sender) {

@@ -13,6 +13,8 @@
 #include <atomic>
 #include <cstdint>
 
+#include "consensus/core/node_set.h"
+#include "consensus/lcore/bulk_queue.h"
 #include "consensus/lcore/lcore_buffer.h"
 #include "consensus/lcore/program_table.h"
 #include "dataplane/base/endpoint_set.h"
@@ -88,6 +90,7 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
     return toward_[buffer.node.value - 1U][buffer.is_small ? 1 : 0];
   }
   void publish_links(Nanos now);
+  std::uint32_t send_bulk(NodeId peer, Nanos now, Sender& sender);
   void send(LcoreBuffer* buffer, Sender& sender);
   bool answer(LcoreBuffer* buffer);
   void drop_oldest_answers();
@@ -105,6 +108,8 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
   LcoreBuffer* requests_ = nullptr;                      // of this pass
   std::array<LcoreBuffer*, kAnswersWaiting> waiting_{};  // answers, in order
   std::size_t waiting_count_ = 0;
+  raft::NodeSet has_bulk_;  // the peers whose queue is not empty
+  std::array<BulkQueue, kNodesMax> bulk_;
   std::uint64_t node_changes_ = 0;  // at the last publish_links()
   Nanos publish_links_at_;
   std::array<Nanos, kNodesMax> sessions_began_{};

@@ -101,6 +101,7 @@ class ConsensusLcore final : public RegistryLcore,
   // Outbox
   void send(const raft::Message& message) override;
   bool send_bytes(NodeId to, std::span<const std::byte> message) override;
+  bool send_urgent(NodeId to, std::span<const std::byte> message) override;
   bool is_connected(NodeId peer) const override;
   Nanos round_trip(NodeId peer) const override { return endpoint_->round_trip(peer); }
   Nanos silence(NodeId peer) const override { return now_ - endpoint_->heard_at(peer); }
@@ -176,6 +177,7 @@ class ConsensusLcore final : public RegistryLcore,
   RegistryOutcome judge_size(std::span<const std::byte> request);
   bool has_spare_buffers(NodeId peer) const;
   void share_buffers();
+  bool is_urgent(const raft::Message& message) const;
   bool send_in_place(const raft::Message& message, std::size_t bytes);
   void queue(NodeId to, std::vector<std::byte> message);
 

@@ -143,6 +143,20 @@ bool ConsensusLcore::send_bytes(NodeId to, std::span<const std::byte> message) {
   return true;
 }
 
+bool ConsensusLcore::send_urgent(NodeId to, std::span<const std::byte> message) {
+  if (message.size() > splitter_.link_bytes_max(to)) return send_bytes(to, message);
+  return send_parts(to, message, {}, true, true);
+}
+
+// The response to a heartbeat makes the leader repeat a probe or a snapshot's chunks. So the
+// heartbeat must not pass those.
+bool ConsensusLcore::is_urgent(const raft::Message& message) const {
+  if (message.type != raft::MessageType::kHeartbeat) return may_overtake(message);
+  const raft::Tracker& tracker = raft_->raft().tracker();
+  return tracker.contains(message.to) &&
+         tracker.progress(message.to).state == raft::ProgressState::kReplicate;
+}
+
 // False: no buffer is free for this peer.
 bool ConsensusLcore::send_in_place(const raft::Message& message, std::size_t bytes) {
   const std::size_t copied = bytes - raft::payload_bytes(message.entries);
@@ -151,6 +165,7 @@ bool ConsensusLcore::send_in_place(const raft::Message& message, std::size_t byt
   LcoreBuffer* const buffer =
       take_empty_for(message.to, bytes, counted <= LcoreBuffers::kSmallBytes);
   if (buffer == nullptr) return false;
+  buffer->is_urgent = is_urgent(message);
   std::size_t own_bytes = raft::encode_head(message, {buffer->data, copied});
   if (message.chunk_bytes > 0) {
     // The chunk's buffer is used again, so it is copied. Such a message has no entries.

@@ -38,7 +38,8 @@ struct LcoreBuffer {
 
   Kind kind = Kind::kPeerMessage;
   bool is_small = false;
-  std::uint8_t lane = 0;  // of the io lcore whose pool it belongs to
+  bool is_urgent = false;  // to a peer: it passes the BulkQueue
+  std::uint8_t lane = 0;   // of the io lcore whose pool it belongs to
   NodeId node;
   std::uint16_t owner = 0;
   std::uint32_t length = 0;
@@ -46,6 +47,7 @@ struct LcoreBuffer {
   std::byte* data = nullptr;  // of LcoreBuffers::bytes_each() or kSmallBytes
   // To a peer: what to send, in order; together `length` bytes.
   std::vector<std::span<const std::byte>> pieces;
+  LcoreBuffer* next = nullptr;  // in a BulkQueue
 
   std::span<std::byte> bytes() const { return {data, length}; }
 };

@@ -123,19 +123,22 @@ LcoreBuffer* RegistryLcore::take_empty_for(NodeId peer, std::size_t bytes, bool 
   if (buffer == nullptr) return nullptr;
   buffer->kind = LcoreBuffer::Kind::kPeerMessage;
   buffer->node = peer;
+  buffer->is_urgent = false;
   buffer->length = static_cast<std::uint32_t>(bytes);
   endpoint_->add_buffer_toward(*buffer);
   return buffer;
 }
 
 bool RegistryLcore::send_parts(NodeId to, std::span<const std::byte> head,
-                               std::span<const std::byte> rest, bool may_use_small) {
+                               std::span<const std::byte> rest, bool may_use_small,
+                               bool is_urgent) {
   const std::size_t bytes = head.size() + rest.size();
   LcoreBuffer* const buffer =
       take_empty_for(to, bytes, may_use_small && bytes <= LcoreBuffers::kSmallBytes);
   if (buffer == nullptr) return false;
   std::ranges::copy(rest, std::ranges::copy(head, buffer->data).out);
   buffer->pieces.emplace_back(buffer->bytes());
+  buffer->is_urgent = is_urgent;
   give_full(buffer);
   return true;
 }

@@ -82,7 +82,7 @@ class RegistryLcore : public Pollable {
   // `fits_small`: a small buffer holds all of it that is copied.
   LcoreBuffer* take_empty_for(NodeId peer, std::size_t bytes, bool fits_small);
   bool send_parts(NodeId to, std::span<const std::byte> head, std::span<const std::byte> rest,
-                  bool may_use_small = false);
+                  bool may_use_small = false, bool is_urgent = false);
 
   // Its share of the replicated state's room. Learns who the program is.
   Share share_of(const ProgramRequest& request);

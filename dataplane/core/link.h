@@ -186,6 +186,17 @@ class Link {
   std::uint32_t unresolved(Priority priority) const {
     return priority.value < kPriorities ? send_[priority.value].unresolved() : 0;
   }
+  // Whether messages of this priority with at least so many bytes have yet to leave for the first
+  // time.
+  bool has_unsent(Priority priority, std::uint64_t bytes = 0) const {
+    return send_[priority.value].has_unsent(bytes);
+  }
+  // Whether less urgent messages than of this priority wait for nothing but their turn.
+  bool has_ready_behind(Priority priority) const { return ready() >> (priority.value + 1) != 0; }
+  // 0: the link is not up, or has no congestion window.
+  std::uint64_t congestion_window_bytes() const {
+    return is_up() && congestion_.is_on() ? congestion_.bytes() : 0;
+  }
   const LinkConfig& config() const { return config_; }
   const LinkStatistics& statistics() const { return statistics_; }
   // The longest message that it takes now; 0: not up.

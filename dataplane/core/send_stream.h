@@ -74,6 +74,16 @@ class SendStream {
   bool can_send_new() const { return next < tail && has_message_credit() && has_byte_credit(); }
   bool has_lost() const { return lost_count_ > 0 || fragments_head_ != fragments_tail_; }
 
+  // Whether there are queued messages, with at least `bytes` that have not left.
+  bool has_unsent(std::uint64_t bytes) const {
+    std::uint64_t queued = 0;
+    for (std::uint64_t at = next; at < tail; ++at) {
+      queued += length(at);
+      if (queued >= bytes + offset_next) return true;
+    }
+    return false;
+  }
+
   // True when it had left, in whole or in part.
   bool was_sent(std::uint64_t sequence) const {
     return sequence < next || (sequence == next && offset_next > 0);

@@ -4,8 +4,8 @@ link_sim = executable('link_sim', 'link_sim.cc', 'link_world.cc', 'scenario.cc',
   dependencies: [core_dep, kernels_dep, aead_dep, absl_container_dep, cli11_dep])
 link_tests = {}
 link_sources = []
-foreach name : ['bottleneck', 'busy_hosts', 'goodput', 'path_rate', 'path_size', 'paths',
-                'slow_receivers']
+foreach name : ['bottleneck', 'bulk_queue', 'busy_hosts', 'goodput', 'path_rate', 'path_size',
+                'paths', 'slow_receivers']
   link_tests += {'link_' + name: files(name + '_test.cc')}
   link_sources += name + '_test.cc'
 endforeach
