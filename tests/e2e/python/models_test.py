@@ -244,6 +244,50 @@ async def test_close_cancels_tasks_after_the_grace(_: harness.Scene, me: AsyncAg
     await me.close(grace=0)
 
 
+SUPPRESSES_CANCELLATION = """
+    async def main():
+        me, started = await ringroad.AsyncAgent(node=2), asyncio.Queue()
+        @me.serve("{name}", workers=2)
+        async def handle(request):
+            try:
+                started.put_nowait(request)
+                await asyncio.Event().wait()
+            except asyncio.CancelledError:
+                return "partial"
+        print("ready", flush=True)
+        await started.get(), await started.get()
+        {end}
+    asyncio.run(main())
+"""
+
+
+@with_agents
+def test_a_task_that_suppresses_its_cancellation_has_not_succeeded(scene: harness.Scene, me: Agent,
+                                                                   worker: Agent) -> None:
+    for name, end in (("partial.closed", "await me.close(grace=0)"), ("partial.left", "pass")):
+        program = script(scene, SUPPRESSES_CANCELLATION.format(name=name, end=end))
+        job = me.submit(name, "job")
+        refuses(functools.partial(me.call, name, "call", timeout=LONG), ringroad.Failed, "")
+        assert program.finish() == 0, program.tail()
+        worker.serve(name)(lambda request: "whole")
+        assert me.result(name, job, LONG)[1:4] == (b"whole", None, 2)
+
+
+@with_agents
+def test_a_worker_outlasts_broken_exceptions(_: harness.Scene, me: Agent, worker: Agent) -> None:
+    errors = [type("Broken", (base,), {"__str__": text, "__init__": lambda self: None})()
+              for base in (Exception, ringroad.Failed, ringroad.Retry)
+              for text in (lambda self: 1 / 0, lambda self: None, lambda self: sys.exit())]
+
+    @worker.serve("broken.text")
+    def handle(request: Request) -> None:
+        raise errors[int(request.data)]
+
+    for index in range(len(errors)):
+        refuses(functools.partial(me.call, "broken.text", str(index), timeout=LONG),
+                ringroad.Failed, "Broken")
+
+
 @with_agents
 def test_close_gives_back_the_job_of_a_hung_thread(_: harness.Scene, me: Agent,
                                                    worker: Agent) -> None:

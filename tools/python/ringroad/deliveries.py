@@ -89,7 +89,10 @@ class Delivery:
             _log.warning("a job of %s has failed: %s", request.name, error)
         elif not is_refusal and not isinstance(error, Closed):
             _log.error("the handler of %s has failed", request.name, exc_info=error)
-        self._answer(self._give_up, error)
+        try:
+            self._answer(self._give_up, error)
+        except Exception:  # such as a subclass of Retry without `after`
+            self._answer(self._give_up, Failed(_describe(error)))
 
     def _answer(self, send: typing.Callable[[ctypes.c_void_p, typing.Any], None],
                 outcome: object) -> None:
@@ -124,8 +127,7 @@ class Delivery:
     def _give_up(self, message: ctypes.c_void_p, error: BaseException) -> None:
         """If this fails, the release of the message gives it back."""
         library = load_agents()
-        text = str(error) if isinstance(error, Failed) else f"{type(error).__name__}: {error}"
-        why = text[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(errors="replace")
+        why = _describe(error)[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(errors="replace")
         is_postponed = isinstance(error, Postpone) and self.request.is_job
         if isinstance(error, Pass) or is_postponed and not has("dist_agent_postpone"):
             library.dist_agent_pass(message)
@@ -136,6 +138,13 @@ class Delivery:
             library.dist_agent_reject(message, why)
         else:
             library.dist_agent_fail(message, why)
+
+
+def _describe(error: BaseException) -> str:
+    try:
+        return str(error) if isinstance(error, Failed) else f"{type(error).__name__}: {error}"
+    except BaseException:  # its __str__ is the program's code, and must not end the worker
+        return type(error).__name__
 
 
 def _result_of(result: Data | None) -> tuple[bytes, int]:

@@ -37,7 +37,8 @@ class Dispatcher(Runner):
         self._replies = helpers.Pool(_REPLY_THREADS)
         self._tasks: dict[Delivery, asyncio.Task[Data | None]] = {}  # that were not cancelled
         self._new: list[Delivery] = []  # started since the last poll
-        self._revocations, self._is_polling = 0, False
+        self._revocations = 0
+        self._poller: asyncio.Task[None] | None = None
 
     # ---- in the dispatcher's thread ----
 
@@ -90,16 +91,16 @@ class Dispatcher(Runner):
             task = self._tasks[delivery] = self._loop.create_task(self._call(delivery.request))
             task.add_done_callback(functools.partial(self._on_done, delivery))
         self._new += deliveries
-        if not self._is_polling:
-            self._is_polling = True
-            self._loop.call_later(_POLL, self._poll)
+        if self._poller is None or self._poller.done():
+            self._poller = self._loop.create_task(self._poll())
 
     async def _call(self, request: Request) -> Data | None:
         return await self._handler(request)
 
     def _on_done(self, delivery: Delivery, task: asyncio.Task[Data | None]) -> None:
         is_cancelled_here = self._tasks.pop(delivery, None) is None
-        if not task.cancelled():
+        # A handler that suppresses its cancellation may return only a part of its result.
+        if not task.cancelled() and (task.exception() is not None or not is_cancelled_here):
             error = task.exception()
         elif delivery.is_revoked:
             error = Failed("it was cancelled, or has timed out")
@@ -122,13 +123,16 @@ class Dispatcher(Runner):
         else:
             self._replies.start(answer)  # the library waits for a caller that reads slowly
 
-    def _poll(self) -> None:
-        for delivery in self._perhaps_revoked():
-            if delivery in self._tasks and delivery.is_revoked:
-                self._tasks.pop(delivery).cancel()
-        self._is_polling = bool(self._tasks)
-        if self._is_polling:
-            self._loop.call_later(_POLL, self._poll)
+    async def _poll(self) -> None:
+        try:
+            while self._tasks or self._new:
+                await asyncio.sleep(_POLL)
+                for delivery in self._perhaps_revoked():
+                    if delivery in self._tasks and delivery.is_revoked:
+                        self._tasks.pop(delivery).cancel()
+        except asyncio.CancelledError:  # at its end, asyncio.run() cancels the handlers too
+            self._tasks.clear()
+            raise
 
     def _perhaps_revoked(self) -> list[Delivery]:
         new, self._new = self._new, []
@@ -141,8 +145,10 @@ class Dispatcher(Runner):
         return new if self._revocations == seen else list(self._tasks)
 
     def _cancel_all(self) -> None:
-        while self._tasks:
-            self._tasks.popitem()[1].cancel()
+        # A task that has just ended cannot be cancelled, and its result counts.
+        self._tasks = {key: task for key, task in self._tasks.items() if not task.cancel()}
+        if self._poller is not None:
+            self._poller.cancel()
 
     # ---- in any thread ----
 
