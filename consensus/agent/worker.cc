@@ -11,12 +11,6 @@ using machine::Verdict;
 
 bool is_job(const MessagePointer& message) { return message->kind == DIST_AGENT_JOB; }
 
-bool has_lost(Agent& agent, const Message& message) {
-  return message.is_revoked ||
-         (message.kind == DIST_AGENT_JOB ? agent.presence().lease() != message.hold.lease
-                                         : agent.line().now() >= message.deadline);
-}
-
 dist_agent_error_t answered_already() {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "it is answered already");
 }
@@ -33,6 +27,12 @@ dist_agent_error_t serve(Agent& agent, const std::string& service, const std::st
   const auto worker = std::make_shared<Worker>(agent.shared_from_this(), service, queue, window);
   agent.sources.insert(source = worker);
   return worker->begin(deadline);
+}
+
+bool has_lost(Agent& agent, const Message& message) {
+  return message.is_revoked ||
+         (message.kind == DIST_AGENT_JOB ? agent.presence().lease() != message.hold.lease
+                                         : agent.line().now() >= message.deadline);
 }
 
 bool is_revoked(Agent& agent, const Message& message) {
@@ -260,11 +260,21 @@ void Worker::on_start(Message& message) {
   }
   Message& job = message;
   has_returned_ = false;
-  last_start_ = job.started_at = line().now();
+  last_start_ = line().now();
   job.running_slot = running_.size();
   running_.push_back(&job);
-  if (!timeout_.extends_at_start(last_start_ - job.extended_at)) return;
-  renew(job, last_start_);
+  start_timeout(job, last_start_);
+}
+
+void Worker::restart(const Message& job) {
+  if (job.is_answered || !job.running_slot || has_lost(agent(), job)) return;
+  start_timeout(*running_[*job.running_slot], line().now());
+}
+
+void Worker::start_timeout(Message& job, Nanos now) {
+  job.started_at = now;
+  if (!timeout_.extends_at_start(now - job.extended_at)) return;
+  renew(job, now);
   reports_->send();
 }
 

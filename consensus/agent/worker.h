@@ -17,6 +17,9 @@
 
 namespace ringroad::agent {
 
+// As is_revoked(), but the program is not told. So a late result of a job still counts.
+bool has_lost(Agent& agent, const Message& message);
+
 class Worker final : public Source {
  public:
   Worker(std::shared_ptr<Agent> agent, std::string service, std::string queue, std::uint32_t window)
@@ -35,6 +38,9 @@ class Worker final : public Source {
   void on_release(const Message& message) override;
   void on_withdrawn(Message& call, Note::Type why) override;
   std::uint64_t revocations() override;
+  // The program has kept a job waiting, and its handler may start only now. The job's timeout and
+  // its run time (job_timeout.h) begin anew.
+  void restart(const Message& job);
 
  private:
   // The jobs of the latest claim. Those from `next` to before `end` are not read yet.
@@ -55,6 +61,7 @@ class Worker final : public Source {
   void on_whole(MessagePointer message) override;
   void on_demand(std::size_t wanted) override;
   void on_start(Message& message) override;
+  void start_timeout(Message& job, Nanos now);
   void decline(const Message& message);
   std::uint64_t report(const Message& job, machine::Verdict verdict);
   void forget(const Message& job);

@@ -177,7 +177,7 @@ unit_programs = {
       'fabric': ['tools/fabric', ['capture', 'commands', 'control_server', 'fabric', 'faults',
         'switch_table', 'words']],
       'kernels_tool': ['tools/kernels', ['commands']],
-      'gateway': ['tools/gateway', ['broker', 'peers']],
+      'gateway': ['tools/gateway', ['broker', 'held_requests', 'peers']],
     },
   },
   'cli': {

@@ -1,5 +1,6 @@
 gateway_core_lib = static_library('ringroad_gateway_core',
-  'core/broker.cc', 'core/message.cc', 'core/operation.cc', 'core/peers.cc', 'core/subjects.cc',
+  'core/broker.cc', 'core/held_requests.cc', 'core/message.cc', 'core/operation.cc',
+  'core/peers.cc', 'core/subjects.cc',
   override_options: hot_options, dependencies: base_dep)
 gateway_core_dep = declare_dependency(link_with: gateway_core_lib, dependencies: base_dep)
 

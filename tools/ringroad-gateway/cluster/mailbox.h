@@ -56,6 +56,8 @@ struct Letter {
     kRetire,    // ... or lost one
     kCaptures,  // `data` has a line "subject topic" for each subject of each stream
     kQueues,    // `data` has a line with the queue of each work queue
+    kHanded,    // the client got the agent's request whose reply subject is `subject`
+    kGone,      // the client has disconnected
   };
   Kind kind = Kind::kMessage;
   OwnedMessage message;
@@ -73,12 +75,13 @@ class Mailbox {
   bool is_full() const { return bytes_ > kFullBytes; }
 
   void put(Letter letter) {
-    {
-      const std::lock_guard lock(mutex_);
-      bytes_ += letter.size();
-      letters_.push_back(std::move(letter));
-    }
+    append(std::move(letter));
     bell_.ring();
+  }
+  // For a letter that can wait for the next one. It saves waking the receiver.
+  void put_quietly(Letter letter) {
+    append(std::move(letter));
+    if (is_full()) bell_.ring();
   }
   // Leaves `letters` empty.
   void put_all(std::vector<Letter>& letters) {
@@ -99,6 +102,12 @@ class Mailbox {
 
  private:
   static constexpr std::size_t kFullBytes = 4 << 20;
+
+  void append(Letter letter) {
+    const std::lock_guard lock(mutex_);
+    bytes_ += letter.size();
+    letters_.push_back(std::move(letter));
+  }
 
   Bell bell_;
   std::mutex mutex_;

@@ -75,6 +75,10 @@ void Router::on_interest(const Subscription& subscription, bool has_come) {
                          .client = subscription.client->id});
 }
 
+void Router::on_disconnect(const Client& client) {
+  cluster_.services.put({.kind = Letter::Kind::kGone, .client = client.id});
+}
+
 // ---- from clients ----
 
 bool Router::route(const Client& from, const InFlight& in_flight, const Message& message,
@@ -327,15 +331,25 @@ void Router::on_letter(const Letter& letter) {
   } else if (letter.kind == Letter::Kind::kQueues) {
     cluster_.services.put({.kind = letter.kind, .message = letter.message});
   } else if (letter.kind == Letter::Kind::kCall) {
-    if (broker_.deliver(message, {.subscribers = false}) > 0) return;
-    cluster_.services.put(
-        {.message = {.subject = letter.message.reply, .headers = std::string(kNoResponders)}});
+    hand_to_groups(message);
   } else {
     const Capture* const stream =
         message.subject.starts_with(kEventPrefix) ? capture_of(message.subject) : nullptr;
     bool has_group = false;
     const bool is_received = spread(message, {}, stream != nullptr && stream->is_topic, has_group);
     if (!is_received && message.reply.starts_with(kAckPrefix)) return_delivery(message);
+  }
+}
+
+void Router::hand_to_groups(const Message& request) {
+  if (broker_.deliver(request, {.subscribers = false}) == 0) {
+    cluster_.services.put({.message = {.subject = std::string(request.reply),
+                                       .headers = std::string(kNoResponders)}});
+  }
+  for (const std::uint64_t client : broker_.served_clients()) {
+    cluster_.services.put_quietly({.kind = Letter::Kind::kHanded,
+                                   .message = {.subject = std::string(request.reply)},
+                                   .client = client});
   }
 }
 

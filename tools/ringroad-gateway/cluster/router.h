@@ -30,6 +30,8 @@ class Router {
   bool route(const Client& from, const InFlight& in_flight, const Message& message,
              const Reach& reach);
   void on_interest(const Subscription& subscription, bool has_come);
+  // After the client's subscriptions have ended.
+  void on_disconnect(const Client& client);
 
   // When the loop's bell has rung: delivers what the cluster and the other threads have sent.
   void receive(Nanos now);
@@ -69,6 +71,7 @@ class Router {
   const std::string* asker_of(std::string_view subject) const;
   void on_event(const dist_agent_message_t& event, Nanos now);
   void on_letter(const Letter& letter);
+  void hand_to_groups(const Message& request);
   void capture(std::string_view lines);
 
   struct Hash : std::hash<std::string_view> {

@@ -1,5 +1,9 @@
 #include "tools/ringroad-gateway/cluster/services.h"
 
+#include <charconv>
+
+#include "consensus/agent/worker.h"
+#include "dataplane/client/agent/checks.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
@@ -14,7 +18,8 @@ constexpr std::size_t kCallPartBytes = 128 << 10;
 constexpr std::size_t kAskedBytesMax = 256 << 20;
 // Each takes one of the 1,024 keys of the agent's lease. Patterns and streams need the others.
 constexpr std::size_t kServedMax = 256;
-constexpr Nanos kReplyPatience = seconds(60);
+// A client does not tell its request's timeout. This one equals a job's default run time.
+constexpr Nanos kCallTimeout = seconds(3600);
 
 // As the services of NATS report one.
 constexpr std::string_view kErrorHeader = "Nats-Service-Error";
@@ -28,6 +33,22 @@ std::string error_headers(std::string_view why) {
 std::string headers_of_error(dist_agent_error_t error) {
   return error == DIST_AGENT_NO_RECEIVER ? std::string(kNoResponders)
                                          : error_headers(dist_agent_last_error());
+}
+
+// A reply subject is kAnswerPrefix, the serial, a dash and a secret. 0: it has no serial.
+HeldRequests::Serial serial_of(std::string_view reply) {
+  HeldRequests::Serial serial = 0;
+  reply.remove_prefix(kAnswerPrefix.size());
+  std::from_chars(reply.data(), reply.data() + reply.size(), serial);
+  return serial;
+}
+
+// Unlike after dist_agent_revoked(), a late result of a job still counts.
+bool is_lost(const Arrival& request) {
+  return agent::with_agent(agent::agent_of(request.get()), [&](agent::Agent& self) {
+           return agent::has_lost(self, agent::own(request.get())) ? DIST_AGENT_LOST
+                                                                   : DIST_AGENT_OK;
+         }) != DIST_AGENT_OK;
 }
 
 }  // namespace
@@ -48,7 +69,9 @@ void Services::run(const std::stop_token& stop) {
     mailbox_.bell().wait(loop_.is_full() ? 1 : 1000);
     for (const Letter& letter : mailbox_.take()) on_letter(letter);
     for (const auto& [name, served] : sources_) take_requests(name, served.source);
-    std::erase_if(calls_, [this](Call& call) { return has_ended(call); });
+    std::erase_if(calls_,
+                  [this](Call& call) { return gone_.contains(call.client) || has_ended(call); });
+    gone_.clear();
     if (const Nanos now = monotonic_now(); now >= tick_at) {
       tick(now);
       tick_at = now + seconds(1);
@@ -71,14 +94,21 @@ void Services::on_letter(const Letter& letter) {
     for (const std::string& queue : queues) sources_.erase(queue);
   } else if (letter.kind == Letter::Kind::kCall) {
     begin_call(letter.message.view(), letter.client);
+  } else if (letter.kind == Letter::Kind::kHanded) {
+    held_.on_handed(serial_of(subject), letter.client);
+  } else if (letter.kind == Letter::Kind::kGone) {
+    on_disconnect(letter.client);
   } else {
-    answer(letter.message.view());
+    answer(letter.message.view(), letter.client);
   }
 }
 
 void Services::tick(Nanos now) {
-  // To release a request fails it.
-  std::erase_if(asked_, [&](const auto& one) { return now >= one.second.deadline; });
+  const auto is_revoked = [this](Serial serial) { return is_lost(asked_.at(serial).request); };
+  for (const Serial serial : held_.poll_expired(now, is_revoked)) {
+    dist_agent_fail(asked_.at(serial).request.get(), "the NATS client did not reply in time");
+    asked_.erase(serial);
+  }
   for (const auto& [name, groups] : groups_) serve(name, groups.first_client);
 }
 
@@ -102,22 +132,25 @@ void Services::take_requests(const std::string& name, const Source& source) {
       dist_agent_fail(request.get(), "too many requests wait for the gateway's clients");
       continue;
     }
-    const std::string reply =
-        cat(kAnswerPrefix, absl::Hex(random_seed()), absl::Hex(random_seed()));
+    const Serial serial = held_.add(request->kind == DIST_AGENT_JOB, monotonic_now());
+    std::string reply =
+        cat(kAnswerPrefix, serial, "-", absl::Hex(random_seed()), absl::Hex(random_seed()));
     loop_.put({.kind = Letter::Kind::kCall,
                .message = {.subject = request->name,
                            .reply = reply,
                            .headers = decode_envelope(headers_of(*request)).headers,
                            .data = std::string(data_of(*request))}});
     const std::size_t bytes = request->size;
-    asked_[reply] = {std::move(request), monotonic_now() + kReplyPatience, asked_count_.claim(name),
-                     asked_bytes_.claim(name, bytes)};
+    asked_[serial] = {std::move(request), std::move(reply), asked_count_.claim(name),
+                      asked_bytes_.claim(name, bytes)};
   }
 }
 
-void Services::answer(const Message& reply) {
-  const auto asked = asked_.find(reply.subject);
-  if (asked == asked_.end()) return;
+void Services::answer(const Message& reply, std::uint64_t client) {
+  const Serial serial = serial_of(reply.subject);
+  const auto asked = asked_.find(serial);
+  if (asked == asked_.end()) return restart(held_.on_late_reply(serial, client, monotonic_now()));
+  if (asked->second.reply != reply.subject) return;
   const dist_agent_message_t* const request = asked->second.request.get();
   if (reply.headers == kNoResponders) {
     dist_agent_fail(request, "the client that served it has gone");
@@ -127,6 +160,28 @@ void Services::answer(const Message& reply) {
     dist_agent_finish(request, reply.data.data(), reply.data.size());
   }
   asked_.erase(asked);
+  restart(held_.on_reply(serial, monotonic_now()));
+}
+
+// dist_agent_extend() would not do: with the default patience, a job's hour must begin anew too.
+void Services::restart(const std::vector<Serial>& jobs) {
+  if (jobs.empty()) return;
+  (void)agent::with_agent(agent::agent_of(agent_), [&](agent::Agent&) {
+    for (const Serial serial : jobs) {
+      const agent::Message& job = agent::own(asked_.at(serial).request.get());
+      static_cast<agent::Worker&>(*job.source).restart(job);
+    }
+    return DIST_AGENT_OK;
+  });
+}
+
+// The client may have begun any of its jobs, so each uses an attempt, as after a worker's crash.
+void Services::on_disconnect(std::uint64_t client) {
+  for (const Serial serial : held_.on_disconnect(client)) {
+    dist_agent_retry(asked_.at(serial).request.get(), 0, "the NATS client has disconnected");
+    asked_.erase(serial);
+  }
+  gone_.insert(client);  // closing a call revokes it
 }
 
 void Services::begin_call(const Message& request, std::uint64_t client) {
@@ -138,15 +193,16 @@ void Services::begin_call(const Message& request, std::uint64_t client) {
   dist_agent_source_t* replies = nullptr;
   const dist_agent_error_t error =
       dist_agent_begin_call(agent_, name.c_str(), request.data.data(), request.data.size(),
-                            kReplyPatience.count / 1'000'000, &replies);
+                            kCallTimeout.count / 1'000'000, &replies);
   if (error != DIST_AGENT_OK) {
     return loop_.put({.message = {.subject = reply, .headers = headers_of_error(error)}});
   }
   const std::size_t parts = 1 + request.data.size() / kCallPartBytes;
   calls_.push_back({Source(replies),
+                    client,
                     reply,
                     {},
-                    monotonic_now() + kReplyPatience,
+                    monotonic_now() + kCallTimeout,
                     calls_by_client_.claim(client, parts),
                     calls_by_name_.claim(name, parts)});
   mailbox_.bell().attach(calls_.back().replies);
@@ -158,8 +214,10 @@ bool Services::has_ended(Call& call) {
     const dist_agent_message_t* taken = nullptr;
     const dist_agent_error_t error = dist_agent_next(call.replies.get(), 0, &taken);
     const Arrival part(taken);
-    if (error == DIST_AGENT_TIMEOUT) return monotonic_now() >= call.deadline;
-    if (error != DIST_AGENT_OK) {
+    if (error == DIST_AGENT_TIMEOUT) {
+      if (monotonic_now() < call.deadline) return false;
+      reply.headers = error_headers("the agent did not reply within an hour");
+    } else if (error != DIST_AGENT_OK) {
       reply.headers = headers_of_error(error);
     } else if (part->kind == DIST_AGENT_FAILURE) {
       reply.headers = error_headers(data_of(*part));

@@ -11,6 +11,7 @@
 
 #include "dataplane/base/ids.h"
 #include "tools/ringroad-gateway/cluster/mailbox.h"
+#include "tools/ringroad-gateway/core/held_requests.h"
 #include "tools/ringroad-gateway/core/shares.h"
 
 namespace ringroad::gateway {
@@ -20,19 +21,22 @@ class Services {
   // Both outlive it. `loop` gets calls and replies.
   Services(dist_agent_t* agent, Mailbox& loop);
 
-  // Takes kServe, kRetire, kQueues, kCall, and kMessage for the replies below kAnswerPrefix.
+  // Takes kServe, kRetire, kQueues, kCall, kHanded, kGone, and kMessage for the replies below
+  // kAnswerPrefix.
   Mailbox& mailbox() { return mailbox_; }
 
  private:
   using ByClient = Shares<std::uint64_t>;
   using ByName = Shares<std::string>;
+  using Serial = HeldRequests::Serial;
   struct Asked {  // by an agent
     Arrival request;
-    Nanos deadline;
+    std::string reply;
     ByName::Claim count, bytes;
   };
   struct Call {  // of a client
     Source replies;
+    std::uint64_t client = 0;
     std::string reply, parts;
     Nanos deadline;
     ByClient::Claim of_client;
@@ -51,7 +55,9 @@ class Services {
   void on_letter(const Letter& letter);
   void serve(const std::string& name, std::uint64_t client);
   void take_requests(const std::string& name, const Source& source);
-  void answer(const Message& reply);
+  void answer(const Message& reply, std::uint64_t client);
+  void restart(const std::vector<Serial>& jobs);
+  void on_disconnect(std::uint64_t client);
   void begin_call(const Message& request, std::uint64_t client);
   bool has_ended(Call& call);
   void tick(Nanos now);
@@ -64,8 +70,10 @@ class Services {
   std::map<std::string, Groups> groups_;
   std::map<std::string, Served> sources_;  // of those names that are served by now
   std::set<std::string> queues_;
-  std::map<std::string, Asked, std::less<>> asked_;  // by reply subject
+  HeldRequests held_;  // has the same serials as `asked_`
+  std::map<Serial, Asked> asked_;
   std::vector<Call> calls_;
+  std::set<std::uint64_t> gone_;  // clients that have disconnected in this pass
   std::jthread thread_;
 };
 

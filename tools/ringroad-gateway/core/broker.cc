@@ -327,6 +327,7 @@ void Broker::end(Subscription& subscription) {
 std::size_t Broker::deliver(const Message& message, const Reach& reach) {
   std::size_t count = 0;
   served_groups_.clear();
+  served_clients_.clear();
   has_reached_inbox_ = false;
   for (const Index::Group* const group : index_.match(message.subject)) {
     if (!group->first.empty()) {
@@ -353,8 +354,10 @@ std::size_t Broker::deliver_to_groups(const Message& message, const Reach& reach
       std::size_t index = (chosen + tried) % members;
       auto group = first;
       for (; index >= (*group)->second.size(); ++group) index -= (*group)->second.size();
-      if (!deliver_to(*(*group)->second[index], message, reach)) continue;
+      Subscription& member = *(*group)->second[index];
+      if (!deliver_to(member, message, reach)) continue;
       served_groups_.push_back(name);
+      served_clients_.push_back(member.client->id);
       break;
     }
   }

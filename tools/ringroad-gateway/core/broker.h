@@ -122,6 +122,8 @@ class Broker {
   std::size_t deliver(const Message& message, const Reach& reach);
   // The queue groups that the latest delivery has reached.
   const std::vector<std::string>& served_groups() const { return served_groups_; }
+  // The ids of the clients that got it for those groups.
+  const std::vector<std::uint64_t>& served_clients() const { return served_clients_; }
   // Whether it has reached a subscription below kInboxPrefix.
   bool has_reached_inbox() const { return has_reached_inbox_; }
 
@@ -170,6 +172,7 @@ class Broker {
   // Of one delivery.
   std::vector<const Index::Group*> groups_;
   std::vector<std::string> served_groups_;
+  std::vector<std::uint64_t> served_clients_;
   std::vector<Subscription*> finished_;
   bool has_reached_inbox_ = false;
 };

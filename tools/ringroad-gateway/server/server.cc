@@ -275,6 +275,7 @@ void Server::drop(Connection& connection) {
     SSL_shutdown(connection.tls.get());
     control::take_openssl_error();
   }
+  router_.on_disconnect(connection);
   const std::size_t slot = connection.slot;
   connections_.back()->slot = slot;
   std::swap(connections_[slot], connections_.back());

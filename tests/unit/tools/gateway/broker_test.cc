@@ -37,6 +37,19 @@ TEST(Broker, GivesEachQueueGroupOneCopyThoughItsPatternsDiffer) {
   EXPECT_EQ(lone.patterns, 1);
 }
 
+TEST(Broker, NamesTheMemberOfEachQueueGroupThatGotTheMessage) {
+  LoneBroker lone;
+  for (const char* const subscription : {"SUB a 1\n", "SUB a g 1\n", "SUB * h 1\n"}) {
+    Client& client = lone.add();
+    client.id = lone.clients.size();
+    lone.broker.receive(client, std::string("CONNECT\n").append(subscription));
+  }
+  lone.broker.deliver({.subject = "a"}, {});
+  EXPECT_EQ(lone.broker.served_clients(), (std::vector<std::uint64_t>{2, 3}));
+  lone.broker.deliver({.subject = "a.b"}, {});
+  EXPECT_TRUE(lone.broker.served_clients().empty());
+}
+
 TEST(Broker, PingsASilentClientTwiceAndThenHangsUp) {
   LoneBroker lone;
   Client &silent = lone.add(), &awake = lone.add();
