@@ -23,6 +23,9 @@ namespace {
 // since multicast may not reach them, and asks the listed addresses for everybody.
 constexpr std::uint32_t kAskingBeacons = 3, kBeaconsBetweenRounds = 4;
 constexpr std::size_t kPassedOnMost = 32;
+// While known nodes have no link, so many of them are asked in each interval.
+constexpr Nanos kSearchInterval = seconds(5);
+constexpr std::size_t kTargetsPerTurn = 16;
 constexpr Nanos kPassedOnYoungerThan = seconds(240);  // older ones would not be believed
 constexpr Nanos kFileInterval = seconds(1);
 constexpr Nanos kAnswersWithin = seconds(15);  // several are asked for
@@ -38,10 +41,9 @@ constexpr Nanos kSignedHoldsFor = seconds(3);
 // The dataplane holds few datagrams to hosts whose MAC it asks for. So that silent ones do not keep
 // it from the others for ever, each turn begins further on.
 std::vector<IpAddress> in_turn(const std::set<IpAddress>& all, std::uint32_t turn) {
-  constexpr std::size_t kStep = 16;
   std::vector<IpAddress> targets(all.begin(), all.end());
   if (targets.empty()) return targets;
-  const auto first = static_cast<std::ptrdiff_t>(turn * kStep % targets.size());
+  const auto first = static_cast<std::ptrdiff_t>(turn * kTargetsPerTurn % targets.size());
   std::ranges::rotate(targets, targets.begin() + first);
   return targets;
 }
@@ -236,8 +238,24 @@ void Discovery::tell(Nanos now) {
     is_sent = send_to(in_turn(known, sent / kBeaconsBetweenRounds), wanted) || is_sent;
   }
   // Without credentials, or room toward the dataplane, it is tried again in a second.
-  const bool has_targets = config_.discovery.multicast || !asked.empty() || has_found;
+  const bool has_targets = config_.discovery.multicast || !asked.empty() || (is_round && has_found);
   if (is_sent || !has_targets) times_.on_sent(now, has_found);
+}
+
+// A known node without a link may have missed this node's new address, or have a new one itself.
+// So it is told again, and a node that has a link is asked for its latest beacon.
+void Discovery::search(Nanos now, std::span<const PeerLink> links, std::uint64_t links_up) {
+  std::set<IpAddress> missing;
+  for (const auto& [node, peer] : book_.peers()) {
+    if ((links_up & node_bit(node)) == 0) missing.insert(peer.place.address);
+  }
+  if (missing.empty() || search_at_ == Nanos{}) search_at_ = now + kSearchInterval;
+  if (now < search_at_) return;
+  search_at_ = now + kSearchInterval;
+  std::vector<IpAddress> targets = in_turn(missing, searches_++);
+  targets.resize(std::min(targets.size(), kTargetsPerTurn));
+  send_to(targets, kBeaconWantsAnswer);
+  if (!links.empty()) ask(links[searches_ % links.size()].place.address, kDiscoveryPort);
 }
 
 bool Discovery::ask(const IpAddress& address, std::uint16_t port) {
@@ -445,6 +463,7 @@ void Discovery::tick(Nanos now, std::span<const PeerLink> links, std::uint64_t k
   if (times_.is_due(now)) tell(now);
   std::uint64_t links_up = 0;
   for (const PeerLink& link : links) links_up |= node_bit(link.peer);
+  search(now, links, links_up);
   is_content_ = !links.empty() || kept == node_bit(config_.local_node.node_id);
   const bool has_moved = book_.note_links(links, now);
   const bool has_taken = take_deferred(now);

@@ -98,6 +98,7 @@ class Discovery {
   // The addresses of the configuration and of DNS.
   std::set<IpAddress> listed_addresses() const;
   void tell(Nanos now);
+  void search(Nanos now, std::span<const PeerLink> links, std::uint64_t links_up);
   std::string silence_of_addresses(Nanos now) const;
   bool is_signed_right(const ReceivedBeacon& received, const IpAddress& from, Nanos now);
   bool is_second_address(const Beacon& beacon, Nanos now) const;
@@ -124,6 +125,8 @@ class Discovery {
   std::map<NodeId, Deferred> deferred_;  // the latest signed beacon that would move a held node
   Nanos attached_;                       // when the dataplane was
   BeaconTimes times_;
+  Nanos search_at_;  // 0: not set yet
+  std::uint32_t searches_ = 0;
   DiscoveryCounts counts_;
   std::uint64_t instance_ = 0;
   std::uint64_t last_ms_ = 0;  // of the latest beacon

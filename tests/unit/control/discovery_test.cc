@@ -76,7 +76,8 @@ class DiscoveryTest : public TwoNodes {
     around.wall_clock = [this, &member] { return now_ - member.set_back; };
     around.credentials = [&member] { return member.credentials; };
     around.on_change = [&member] { ++member.changes; };
-    if (with_file) around.files = {directory_ / "no/folder", directory_ / "found.peers"};
+    const std::string file = "found-" + std::to_string(member.config.local_node.node_id.value);
+    if (with_file) around.files = {directory_ / "no/folder", directory_ / file};
     member.discovery = std::make_unique<Discovery>(loop_, log_, std::move(around));
     member.discovery->set_config(member.config);
   }
@@ -86,7 +87,7 @@ class DiscoveryTest : public TwoNodes {
       const Datagram datagram = on_wire_.front();
       for (const auto& member : members_) {
         const IpAddress own = member->config.local_node.bind_address;
-        if (own == datagram.from) continue;
+        if (own == datagram.from || blocked_.contains(datagram.from)) continue;
         if (datagram.to != own && datagram.to != kDiscoveryGroup) continue;
         ++member->received;
         member->discovery->on_datagram(datagram.from, datagram.bytes, now_);
@@ -125,6 +126,7 @@ class DiscoveryTest : public TwoNodes {
   asio::io_context loop_{1};
   Log log_{std::make_shared<spdlog::sinks::null_sink_st>(), {}};
   std::deque<Datagram> on_wire_;
+  std::set<IpAddress> blocked_;  // senders
   std::vector<std::unique_ptr<Member>> members_;
   Nanos now_ = monotonic_now();
 };
@@ -373,6 +375,67 @@ TEST_F(SecondMachineTest, ANodeThatHasMovedIsBackSoonAfterItsOldLinkIsDown) {
   run(4, false);
   EXPECT_EQ(address_of_two(), address_of(22));
   EXPECT_THAT(members_[0]->discovery->problems(now_), IsEmpty());
+}
+
+// Node 1 has founded the cluster, so it lists no address. The others list its first one.
+class MovesTest : public DiscoveryTest {
+ protected:
+  MovesTest() {
+    add(1, 1, {.answer = true});
+    for (std::uint16_t id = 2; id <= 3; ++id) add(id, id, by_address(1));
+    for (const auto& member : members_) start(*member, true);
+    run(100);
+  }
+  static IpAddress address_seen(const Member& by, const Member& of) {
+    const DiscoveredPeer* const peer = by.discovery->find(of.config.local_node.node_id);
+    return peer == nullptr ? IpAddress{} : peer->place.address;
+  }
+  bool has_link(const Member& a, const Member& b) const {
+    const IpAddress at_a = a.config.local_node.bind_address,
+                    at_b = b.config.local_node.bind_address;
+    return address_seen(a, b) == at_b && address_seen(b, a) == at_a && !blocked_.contains(at_a) &&
+           !blocked_.contains(at_b);
+  }
+  bool are_all_linked() const {
+    return has_link(*members_[0], *members_[1]) && has_link(*members_[0], *members_[2]) &&
+           has_link(*members_[1], *members_[2]);
+  }
+  void run(int seconds_passed) {
+    for (int i = 0; i < seconds_passed; ++i) {
+      now_ = now_ + seconds(1);
+      for (const auto& member : members_) {
+        std::vector<PeerLink> links;
+        for (const auto& other : members_) {
+          const LocalNodeConfig& node = other->config.local_node;
+          if (other != member && has_link(*member, *other))
+            links.push_back({node.node_id, {node.bind_address, node.bind_port}});
+        }
+        member->discovery->tick(now_, links, ~std::uint64_t{0});
+      }
+      deliver();
+    }
+  }
+  // The new address is blocked at first, as by a firewall that is changed late.
+  void move(std::size_t index, std::uint16_t host) {
+    members_[index]->config.local_node.bind_address = address_of(host);
+    blocked_.insert(address_of(host));
+    start(*members_[index], true);
+  }
+};
+
+TEST_F(MovesTest, MovedNodesAreBackSoonAfterTheirAddressesAreAdmitted) {
+  std::uint16_t host = 10;
+  for (const std::size_t moved : {1U, 2U}) {
+    for (const int blocked_seconds : {1, 8, 25, 100, 1'000}) {
+      ASSERT_TRUE(are_all_linked());
+      for (std::size_t index = 0; index < moved; ++index) move(index, ++host);
+      run(blocked_seconds);
+      blocked_.clear();
+      run(25);
+      EXPECT_TRUE(are_all_linked()) << moved << " nodes, " << blocked_seconds << " s";
+      run(30);
+    }
+  }
 }
 
 TEST_F(DiscoveryTest, AForgedBeaconTakesNoAddressOfAnotherNode) {
