@@ -4,7 +4,9 @@
 import concurrent.futures
 import os
 import queue
+import socket
 import sys
+import threading
 
 from gateway_scene import HERE, Gateways, Wire, connect, harness
 from harness import Scene, wait
@@ -56,34 +58,34 @@ def test_a_worker_that_unsubscribes_can_still_reply(scene: Scene) -> None:
     worker.ask("UNSUB 1\r\n")
     for request in requests:
         worker.publish(request.reply, "done")
-    worker.socket.shutdown(1)
+    worker.socket.shutdown(socket.SHUT_WR)
     assert {me.result("work", job, LONG)[1:4] for job in jobs} == {(b"done", None, 1)}
 
 
-def test_only_the_call_of_a_client_that_disconnects_is_revoked(scene: Scene) -> None:
+def test_a_request_is_carried_out_though_its_client_leaves_at_once(scene: Scene) -> None:
     port, me = start(scene)
     requests: queue.Queue[ringroad.Request] = queue.Queue()
-    results: queue.Queue[str] = queue.Queue()
+    gate = threading.Event()
+    scene.at_end.callback(gate.set)
     leaving, staying = connect(scene, port), connect(scene, port)
 
     @me.serve("think", workers=2)
     def think(request: ringroad.Request) -> str:
-        if not request.data:
-            return "ready"
-        requests.put(request)
-        return results.get(timeout=2 * LONG)
+        if request.data:
+            requests.put(request)
+            gate.wait(LONG)
+        return "thought"
 
-    wait(lambda: staying.request("think").data == b"ready", LONG, "the service")
+    wait(lambda: staying.request("think").data == b"thought", LONG, "the service")
     leaving.publish("think", "leaving", leaving.inbox())
+    leaving.socket.shutdown(socket.SHUT_WR)
+    while leaving.socket.recv(4096):  # until the gateway has closed its end
+        pass
     left = requests.get(timeout=LONG)
-    staying.publish("think", "staying", staying.inbox())
-    stayed = requests.get(timeout=LONG)
-    leaving.socket.close()
-    wait(lambda: left.revoked, LONG, "the revocation")
-    assert not stayed.revoked
-    for _ in range(2):
-        results.put("thought")
-    assert staying.next().data == b"thought"
+    # A revocation would have come before this call.
+    assert staying.request("think").data == b"thought"
+    assert not left.revoked
+    gate.set()
 
 
 if __name__ == "__main__":

@@ -20,6 +20,8 @@ constexpr std::size_t kAskedBytesMax = 256 << 20;
 constexpr std::size_t kServedMax = 256;
 // A client does not tell its request's timeout. This one equals a job's default run time.
 constexpr Nanos kCallTimeout = seconds(3600);
+// A client may send a request and leave. As with nats-server, its work should still be done.
+constexpr Nanos kAbandonedCallTimeout = seconds(60);
 
 // As the services of NATS report one.
 constexpr std::string_view kErrorHeader = "Nats-Service-Error";
@@ -69,8 +71,10 @@ void Services::run(const std::stop_token& stop) {
     mailbox_.bell().wait(loop_.is_full() ? 1 : 1000);
     for (const Letter& letter : mailbox_.take()) on_letter(letter);
     for (const auto& [name, served] : sources_) take_requests(name, served.source);
-    std::erase_if(calls_,
-                  [this](Call& call) { return gone_.contains(call.client) || has_ended(call); });
+    std::erase_if(calls_, [this](Call& call) {
+      if (gone_.contains(call.client)) call.timeout = kAbandonedCallTimeout;
+      return has_ended(call);
+    });
     gone_.clear();
     if (const Nanos now = monotonic_now(); now >= tick_at) {
       tick(now);
@@ -181,7 +185,7 @@ void Services::on_disconnect(std::uint64_t client) {
     dist_agent_retry(asked_.at(serial).request.get(), 0, "the NATS client has disconnected");
     asked_.erase(serial);
   }
-  gone_.insert(client);  // closing a call revokes it
+  gone_.insert(client);
 }
 
 void Services::begin_call(const Message& request, std::uint64_t client) {
@@ -202,7 +206,8 @@ void Services::begin_call(const Message& request, std::uint64_t client) {
                     client,
                     reply,
                     {},
-                    monotonic_now() + kCallTimeout,
+                    monotonic_now(),
+                    kCallTimeout,
                     calls_by_client_.claim(client, parts),
                     calls_by_name_.claim(name, parts)});
   mailbox_.bell().attach(calls_.back().replies);
@@ -215,8 +220,8 @@ bool Services::has_ended(Call& call) {
     const dist_agent_error_t error = dist_agent_next(call.replies.get(), 0, &taken);
     const Arrival part(taken);
     if (error == DIST_AGENT_TIMEOUT) {
-      if (monotonic_now() < call.deadline) return false;
-      reply.headers = error_headers("the agent did not reply within an hour");
+      if (monotonic_now() - call.began < call.timeout) return false;
+      reply.headers = error_headers("the agent did not reply in time");
     } else if (error != DIST_AGENT_OK) {
       reply.headers = headers_of_error(error);
     } else if (part->kind == DIST_AGENT_FAILURE) {

@@ -38,7 +38,7 @@ class Services {
     Source replies;
     std::uint64_t client = 0;
     std::string reply, parts;
-    Nanos deadline;
+    Nanos began, timeout;
     ByClient::Claim of_client;
     ByName::Claim of_name;
   };
