@@ -45,6 +45,10 @@ bool watch(int events, int descriptor) {
   return ::epoll_ctl(events, EPOLL_CTL_ADD, descriptor, &event) == 0;
 }
 
+void unwatch(int events, int descriptor) {
+  (void)::epoll_ctl(events, EPOLL_CTL_DEL, descriptor, nullptr);
+}
+
 // A dataplane has few seats for programs that are attaching, and hangs up on some when many start
 // together. These try again, for about three seconds in all.
 constexpr int kAttachTries = 10;
@@ -89,13 +93,13 @@ dist_net_error_t dist_net_context::attach() {
   }
   connection->transmit = std::make_unique<TransmitHalf>(connection->attachment, remainder_);
   connection->receive = std::make_unique<ReceiveHalf>(connection->attachment);
-  connection->events = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
+  if (!events_.valid()) events_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
   connection->retry_timer =
       FileDescriptor{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)};
-  if (!connection->events.valid() || !connection->retry_timer.valid() ||
-      !watch(connection->events.get(), connection->retry_timer.get()) ||
-      !watch(connection->events.get(), connection->attachment.bell()) ||
-      !watch(connection->events.get(), connection->attachment.socket())) {
+  if (!events_.valid() || !connection->retry_timer.valid() ||
+      !watch(events_.get(), connection->retry_timer.get()) ||
+      !watch(events_.get(), connection->attachment.bell()) ||
+      !watch(events_.get(), connection->attachment.socket())) {
     return fail(DIST_NET_NO_MEMORY, std::strerror(errno));
   }
   const std::scoped_lock lock{transmit_lock_};  // not during a fork
@@ -118,6 +122,14 @@ dist_net_error_t dist_net_context::reconnect() {
       remainder_.statistics.bytes_received += connection_->receive->bytes_received();
     }
     old = std::move(connection_);
+  }
+  // Another process may have a copy of a descriptor, and then closing it would not remove it.
+  for (const auto& local : channels_) unwatch(events_.get(), local->channel->bell());
+  if (old != nullptr) {
+    for (const int descriptor :
+         {old->retry_timer.get(), old->attachment.bell(), old->attachment.socket()}) {
+      unwatch(events_.get(), descriptor);
+    }
   }
   channels_.clear();
   // Its name must be free again before it is taken anew, and its memory ours no more.
@@ -146,12 +158,14 @@ void dist_net_context::before_fork() {
 }
 
 void dist_net_context::after_fork(bool is_child) {
-  if (is_child) remainder_ = {};  // the parent's messages
+  if (is_child) {
+    remainder_ = {};  // the parent's messages
+    events_.reset();
+  }
   if (connection_ != nullptr) {
     for (const auto& local : channels_) local->channel->after_fork(is_child);
     connection_->attachment.after_fork(is_child);
     if (is_child) {
-      connection_->events.reset();
       connection_->retry_timer.reset();
       parents_ = std::move(connection_);
     }
@@ -286,9 +300,10 @@ std::uint32_t dist_net_context::send_all(std::uint32_t count, SendFrom send_from
   return sent;
 }
 
-std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_t count) {
+std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_t count,
+                                     bool waits_for_all) {
   return send_all(count, [&](std::uint32_t first) {
-    return connection_->transmit->send(messages + first, count - first);
+    return connection_->transmit->send(messages + first, count - first, waits_for_all);
   });
 }
 
@@ -377,7 +392,7 @@ dist_net_error_t dist_net_context::adopt(IncomingChannel incoming, bool is_opene
                                          dist_net_local_t** channel) {
   const std::uint32_t id = incoming.id;
   auto mapped = LocalChannel::map(std::move(incoming), is_opener);
-  if (mapped == nullptr || !watch(connection_->events.get(), mapped->bell())) {
+  if (mapped == nullptr || !watch(events_.get(), mapped->bell())) {
     connection_->attachment.close_channel(id);
     return fail(DIST_NET_NO_MEMORY, "the channel's memory cannot be mapped");
   }

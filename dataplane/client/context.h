@@ -54,7 +54,9 @@ struct dist_net_context final : ringroad::client::Forkable {
   dist_net_error_t bind(std::uint32_t type, dist_net_bind_mode_t mode);
   dist_net_error_t unbind(std::uint32_t type, dist_net_bind_mode_t mode);
 
-  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count);
+  // `waits_for_all`: as for TransmitHalf::send().
+  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count,
+                     bool waits_for_all = false);
   std::uint32_t send_within(dist_net_outgoing_t* messages, std::uint32_t count,
                             std::int64_t timeout_us);
   dist_net_error_t claim(std::size_t size, dist_net_claim_t& claim);
@@ -69,7 +71,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   void release(const dist_net_message_t* messages, std::uint32_t count);
 
   dist_net_error_t wait(std::int64_t timeout_us);
-  int event_fd() const { return connection_->events.get(); }
+  int event_fd() const { return events_.get(); }
   bool arm();
   void disarm();
   void set_spin(std::uint32_t spin_us) {
@@ -93,7 +95,6 @@ struct dist_net_context final : ringroad::client::Forkable {
     ringroad::client::Attachment attachment;
     std::unique_ptr<ringroad::client::TransmitHalf> transmit;
     std::unique_ptr<ringroad::client::ReceiveHalf> receive;
-    ringroad::FileDescriptor events;  // epoll: bell, socket, retry timer, bells of local channels
     // Wakes the waiting thread or event loop when a broadcast's pause may have ended.
     ringroad::FileDescriptor retry_timer;
     std::atomic<ringroad::Nanos> retry_at{};  // of that timer; written under transmit_lock_
@@ -133,6 +134,9 @@ struct dist_net_context final : ringroad::client::Forkable {
   ringroad::client::ConfigFile where_;
   std::string name_;
   std::uint32_t flags_;
+  // An epoll of the bell, the socket, the retry timer and the bells of local channels. It outlasts
+  // a connection, since the program may have added it to an epoll of its own.
+  ringroad::FileDescriptor events_;
   std::unique_ptr<Connection> connection_;
   std::unique_ptr<Connection> parents_;  // holds the payloads that were received before a fork
   // Of the previous connection, until the next one takes it over. Under transmit_lock_.

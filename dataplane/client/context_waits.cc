@@ -97,11 +97,11 @@ void dist_net_context::disarm() {
 // Returns 0 at the limit. `is_bell_only`: the bell alone has ended the sleep.
 int dist_net_context::sleep(const timespec* limit, bool& is_bell_only) {
   std::array<epoll_event, 2> events;
-  const int count = ringroad::wait_for_events(connection_->events.get(), events, limit);
+  const int count = ringroad::wait_for_events(events_.get(), events, limit);
   is_bell_only = count == 1 && events[0].data.fd == connection_->attachment.bell() &&
                  events[0].events == EPOLLIN;
   if (count >= 0 || errno == EINTR) return count;
-  pollfd waiting{connection_->events.get(), POLLIN, 0};  // Linux before 5.11
+  pollfd waiting{events_.get(), POLLIN, 0};  // Linux before 5.11
   return ::ppoll(&waiting, 1, limit, nullptr);
 }
 
@@ -192,13 +192,14 @@ std::uint32_t dist_net_context::send_within(dist_net_outgoing_t* messages, std::
   std::uint32_t sent = 0;
   for (Nanos tried = began;; tried = monotonic_now()) {
     const Progress before = progress();
-    sent += send(messages + sent, count - sent);
-    if (sent == count) return sent;
+    const bool is_last_try = timeout_us >= 0 && tried - began >= patience;
+    sent += send(messages + sent, count - sent, !is_last_try);
+    if (sent == count || is_last_try) return sent;
     const dist_net_error_t error = dist_net_error_details().error;
     if (error != DIST_NET_WOULD_BLOCK && error != DIST_NET_NOT_CONNECTED) return sent;
     Nanos left = kTryAgainAfter;
     if (timeout_us >= 0) left = std::min(left, began + patience - monotonic_now());
-    if (left <= Nanos{}) return sent;
+    if (left <= Nanos{}) continue;
     if (const Nanos at = connection_->retry_at; at > tried) left = std::min(left, at - tried);
     if (spin_for_room(before, left)) continue;
     if (embedded_ != nullptr) embedded_->release();

@@ -36,7 +36,9 @@
  * goes at the pace of the slowest. If none of that node's messages completes for 650 ms, it has
  * stalled: broadcasts skip it while it has no room, and wait for it again only after half of its
  * backlog has completed. All ways to wait return for the end of that pause. A node that is not
- * connected, or has no room for another reason, is skipped at once.
+ * connected is skipped at once. So is one that has no room for another reason, as in a burst of
+ * large messages, except by dist_net_send_within(): until its timeout, that waits for such a node
+ * in the same way.
  *
  * Releases. A program runs with the library that it was built with and with all later ones.
  * dist_net_options_t can get more members. All other structs of dist_net.h and dist_registry.h are
@@ -360,7 +362,8 @@ DIST_NET_API void dist_net_set_spin(dist_net_context_t* context, uint32_t spin_u
 
 /* For the program's own event loop: a descriptor to poll for reading (never read it), or -1.
  * Call dist_net_arm() before sleeping. True: sleep, the descriptor will wake you. False: there is
- * an event already. Call dist_net_disarm() afterwards in either case. */
+ * an event already. Call dist_net_disarm() afterwards in either case. The descriptor stays valid
+ * across dist_net_reconnect(). */
 DIST_NET_API int dist_net_event_fd(dist_net_context_t* context);
 DIST_NET_API bool dist_net_arm(dist_net_context_t* context);
 DIST_NET_API void dist_net_disarm(dist_net_context_t* context);

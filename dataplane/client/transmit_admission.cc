@@ -166,7 +166,7 @@ dist_net_error_t TransmitHalf::find_service(const dist_net_outgoing_t& message, 
   return route.peers != 0 ? DIST_NET_SUCCESS : would_block(refusal);
 }
 
-// The first of the peers at their limit of messages that has not stalled; 0: a broadcast skips all.
+// The first of the peers at a limit that has not stalled; 0: a broadcast skips all.
 // The pacer is asked about each, so that peers that stall together cause one pause.
 std::uint16_t TransmitHalf::peer_to_wait_for(std::uint64_t at_limit, std::uint32_t priority) {
   // Unread completions may show progress. After a refusal, the call reads them and tries again.
@@ -203,15 +203,17 @@ dist_net_error_t TransmitHalf::find_route(const dist_net_outgoing_t& message, Ro
       ++route.units;
       continue;
     }
-    if (refusal.reason == DIST_NET_REASON_QUOTA_MESSAGES) at_limit |= left & -left;
+    if (refusal.reason == DIST_NET_REASON_QUOTA_MESSAGES ||
+        (route.waits_for_all && refusal.error == DIST_NET_WOULD_BLOCK)) {
+      at_limit |= left & -left;
+    }
     if (is_first) first = refusal;
     is_first = false;
   }
   if (const std::uint16_t node = at_limit == 0 ? 0 : peer_to_wait_for(at_limit, message.priority);
       node != 0) {
-    const auto [used, limit] = share_of(node, message.priority);
-    return would_block({DIST_NET_WOULD_BLOCK, DIST_NET_REASON_QUOTA_MESSAGES, node,
-                        message.priority, used.messages, limit.messages});
+    (void)may_send(node, message, route.room, refusal);  // for that node's reason
+    return would_block(refusal);
   }
   // Told even when some of the peers accept: the caller sees that from the count.
   if (!is_first || route.peers == 0) would_block(first);

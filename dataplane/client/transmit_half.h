@@ -44,8 +44,9 @@ class TransmitHalf {
   TransmitHalf(Attachment& attachment, const Remainder& previous);
 
   // Copies of the payloads of up to `count` messages, in order. Sets `accepted` of those it took
-  // and of the one it refused, if any. Returns how many it took.
-  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count);
+  // and of the one it refused, if any. Returns how many it took. `waits_for_all`: a broadcast
+  // is refused while a peer that has not stalled lacks room for any reason.
+  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count, bool waits_for_all);
   // Building in place. commit() sends the message that was written into the claim, and sets
   // message.accepted.
   dist_net_error_t claim(std::size_t size, dist_net_claim_t& claim);
@@ -109,6 +110,7 @@ class TransmitHalf {
     std::uint64_t peers = 0;
     std::uint32_t units = 1;
     bool is_to_service = false;  // to one of the peers
+    bool waits_for_all = false;  // see send()
     host::Quota room{};          // what a single node may still get, with this message
   };
   // Beside the program's flags of a record: its message goes to one node of `asked_`'s peers.

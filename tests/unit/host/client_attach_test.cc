@@ -1,5 +1,6 @@
 // Programs that attach to a node, and nodes that start, stop and change while programs run.
 #include <gtest/gtest.h>
+#include <sys/epoll.h>
 
 #include <fstream>
 #include <thread>
@@ -174,6 +175,24 @@ TEST_F(RestartedNode, IsBoundToAgainByReconnecting) {
   ASSERT_TRUE(eventually([&] { return dist_net_reconnect(client) == DIST_NET_SUCCESS; }))
       << dist_net_last_error();
   ASSERT_EQ(client.send(1, 7, "again"), DIST_NET_SUCCESS);
+  EXPECT_EQ(client.receive(), "again");
+}
+
+TEST_F(RestartedNode, StillWakesTheEpollOfAProgramThatReconnects) {
+  const FileDescriptor loop{::epoll_create1(EPOLL_CLOEXEC)};
+  epoll_event event{.events = EPOLLIN};
+  ASSERT_EQ(::epoll_ctl(loop.get(), EPOLL_CTL_ADD, dist_net_event_fd(client), &event), 0);
+  restart();
+  ASSERT_EQ(dist_net_reconnect(client), DIST_NET_SUCCESS);
+  Client sender{socket};
+  ASSERT_TRUE(eventually([&] {
+    if (dist_net_arm(client)) return true;
+    dist_net_disarm(client);
+    return false;
+  }));
+  ASSERT_EQ(sender.send(1, 7, "again"), DIST_NET_SUCCESS);
+  EXPECT_EQ(::epoll_wait(loop.get(), &event, 1, 20'000), 1);
+  dist_net_disarm(client);
   EXPECT_EQ(client.receive(), "again");
 }
 

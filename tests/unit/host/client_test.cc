@@ -314,6 +314,22 @@ TEST_F(StalledPeers, KeepBroadcastsFromAHealthyOneForOnePauseOnly) {
   EXPECT_EQ(dist_net_error_details().node, 2U);
 }
 
+TEST_F(StalledPeers, AtTheirLimitOfBytesAreWaitedForOnlyByASenderThatMayWait) {
+  const std::string payload(8'000, 'b');
+  fill(2, payload.size(), 1);
+  ASSERT_NE(dist_net_error_details().reason, DIST_NET_REASON_QUOTA_MESSAGES);
+  dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, payload.data(), payload.size(), 0};
+  ASSERT_EQ(dist_net_send(client, &message, 1), 1U);
+  EXPECT_EQ(dist_net_accepted_nodes(), 0b1100U);
+  // Node 2 is skipped at the timeout, or else when it has stalled. Neither can come early.
+  const Nanos began = monotonic_now();
+  for (const Nanos timeout : {milliseconds(5), seconds(60)}) {
+    ASSERT_EQ(dist_net_send_within(client, &message, 1, timeout.count / 1'000), 1U);
+    EXPECT_EQ(dist_net_accepted_nodes(), 0b1100U);
+    EXPECT_GE(monotonic_now() - began, std::min(timeout, client::BroadcastPacer::kPause));
+  }
+}
+
 TEST_F(StalledPeers, WakeAWaitingThreadAfterThePause) {
   broadcast_until_refused();
   while (client.send(DIST_NET_BROADCAST, 1, "news") != DIST_NET_SUCCESS) {
