@@ -1,6 +1,6 @@
 // A node's timeouts and limits, and its choices between safety and speed. Plain values. Call
-// validate() before you construct a Raft, which keeps a copy. Only `zone_loss` may change while the
-// Raft runs, by an operator.
+// validate() before you construct a Raft, which keeps a copy. Only `zones` and `zone_loss` may
+// change while the Raft runs.
 //
 // Times are in ns of the node's own clock. Limits in bytes count payloads, or entries as stored
 // (entry.h) where it says so; kNoLimit is none. Quorums are no option: nothing here makes an entry

@@ -39,6 +39,8 @@ struct JointVoters {
 // An availability zone. A node without one counts in majorities and stands in no zone.
 using Zone = StrongId<struct ZoneTag, std::uint8_t>;
 inline constexpr Zone kNoZone{0};
+// A voter whose zone is not known may be in a zone that the other voters lack.
+inline constexpr Zone kUnknownZone{255};
 
 // Values for which a quorum has a lower bound: an Index, or an unsigned 64-bit number such as the
 // end of a lease.
@@ -94,7 +96,8 @@ template <AckedLookup Acked>
 // reached. `zone_of(node)` is its Zone. Voters in `lost` stand in no zone: the caller names those
 // of zones it holds for lost, and thereby decides when availability goes before further zones. When
 // the other voters stand in fewer zones, all of these are asked for; when in one only, or in none,
-// the rule asks for nothing.
+// the rule asks for nothing. A voter in kUnknownZone never replaces a known zone. But if fewer than
+// `wanted` zones are known, each such voter counts as one of the missing zones.
 template <AckedLookup Acked, std::invocable<NodeId> ZoneOf>
 [[nodiscard]] AckedValue<Acked> zone_committed_index(NodeSet voters, const Acked& acked,
                                                      const ZoneOf& zone_of, NodeSet lost = {},
@@ -102,10 +105,12 @@ template <AckedLookup Acked, std::invocable<NodeId> ZoneOf>
   const AckedValue<Acked> committed = committed_index(voters, acked);
   std::array<Zone, kNodesMax> zones;
   std::array<std::uint64_t, kNodesMax> highest;  // of each zone
-  std::uint32_t count = 0;
+  std::array<std::uint64_t, kNodesMax> unknown;  // of each voter in kUnknownZone
+  std::uint32_t count = 0, unknown_count = 0;
   for (const NodeId voter : voters - lost) {
     const Zone zone = zone_of(voter);
-    if (zone == kNoZone) continue;
+    if (zone == kUnknownZone) unknown[unknown_count++] = detail::raw(acked(voter));
+    if (zone == kNoZone || zone == kUnknownZone) continue;
     std::uint32_t at = 0;
     while (at < count && zones[at] != zone) ++at;
     if (at == count) {
@@ -115,8 +120,13 @@ template <AckedLookup Acked, std::invocable<NodeId> ZoneOf>
     highest[at] = std::max(highest[at], detail::raw(acked(voter)));
   }
   const std::uint32_t asked = std::min(wanted, count);
-  if (asked < 2) return committed;
-  const auto reached = value_reached_by(asked, std::span{highest}.first(count));
+  const std::uint32_t missing = std::min(wanted - asked, unknown_count);
+  if (asked + missing < 2) return committed;
+  std::uint64_t reached = kNothingAsked<std::uint64_t>;
+  if (asked > 0) reached = value_reached_by(asked, std::span{highest}.first(count));
+  if (missing > 0) {
+    reached = std::min(reached, value_reached_by(missing, std::span{unknown}.first(unknown_count)));
+  }
   return std::min(committed, AckedValue<Acked>{reached});
 }
 

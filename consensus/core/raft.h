@@ -123,6 +123,8 @@ class Raft {
   }
   // An operator's word on a lost zone; holds until the node is restarted.
   void set_zone_loss(ZoneLossPolicy policy);
+  // Replaces Config::zones. A leader commits what the new zones allow.
+  void set_zones(const std::array<Zone, kNodesMax + 1>& zones);
 
   // Called for each committed change, in log order, as it is applied. Returns the configuration
   // that is now in force. All nodes refuse an invalid change alike, and keep the configuration.

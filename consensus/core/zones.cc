@@ -50,6 +50,18 @@ bool Raft::is_zone_rule_degraded() const {
   return role_ == Role::kLeader && !tracker_.zones().lost.empty();
 }
 
+void Raft::set_zones(const std::array<Zone, kNodesMax + 1>& zones) {
+  if (zones == config_.zones) return;
+  config_.zones = zones;
+  tracker_.set_zones({zones, {}, config_.quorum_zones});
+  if (role_ != Role::kLeader) return;
+  observe_zones();
+  if (maybe_commit()) {
+    release_waiting_reads();
+    broadcast_append();
+  }
+}
+
 void Raft::set_zone_loss(ZoneLossPolicy policy) {
   config_.zone_loss = policy;
   if (role_ == Role::kLeader) observe_zones();

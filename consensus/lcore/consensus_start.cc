@@ -1,6 +1,5 @@
 // How a ConsensusLcore starts from its configuration and its folder, in either mode, and ends.
 #include <algorithm>
-#include <map>
 #include <string>
 #include <utility>
 
@@ -62,17 +61,14 @@ absl::Status check_owner(const LcoreConfig& config, const durable::Recovered& re
   return absl::OkStatus();
 }
 
-// Zones get numbers in the order of the configuration. Only whether two are the same counts.
-void set_zones(const NodeConfig& config, raft::Config& raft) {
+void set_zones(const NodeConfig& config, ReplicaConfig& replica) {
   if (config.consensus.quorum_zones < 2) return;
-  raft.quorum_zones = config.consensus.quorum_zones;
-  std::map<std::string, raft::Zone> zones = {{"", raft::kNoZone}};
-  const auto place = [&](NodeId node, const std::string& zone) {
-    const raft::Zone next{static_cast<std::uint8_t>(zones.size())};
-    raft.zones[node.value] = zones.emplace(zone, next).first->second;
-  };
-  place(config.local_node.node_id, config.local_node.zone);
-  for (const PeerConfig& peer : config.cluster_nodes) place(peer.node_id, peer.zone);
+  replica.commits_by_zones = true;
+  replica.raft.quorum_zones = config.consensus.quorum_zones;
+  for (const PeerConfig& peer : config.cluster_nodes) {
+    replica.listed_zones.at(peer.node_id.value) =
+        machine::zone_number(std::as_bytes(std::span(peer.zone)));
+  }
 }
 
 }  // namespace
@@ -85,7 +81,7 @@ LcoreConfig lcore_config(const NodeConfig& config, const MemoryLimits& memory) {
   lcore.memory = memory;
   lcore.replica = replica_config_of(config, memory);
   lcore.replica.wall_clock = wall_clock_now;
-  set_zones(config, lcore.replica.raft);
+  set_zones(config, lcore.replica);
   return lcore;
 }
 

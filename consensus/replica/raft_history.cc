@@ -33,6 +33,7 @@ bool elects_empty_log(const raft::Message& message) {
 
 // Called for each entry that enters the log.
 void RaftReplica::note_entry(const raft::Entry& entry) {
+  note_zone(entry);
   if (entry.is_conf_change()) last_change_index_ = std::max(last_change_index_, entry.index);
   if (cluster().history != 0 || entry.is_conf_change()) return;
   const auto request = request_of_kind(entry, machine::Kind::kNameHistory);

@@ -165,6 +165,7 @@ std::uint32_t RaftReplica::poll(Nanos now) {
     take_ready();
     ++work;
     if (is_stopped()) return work;
+    update_zones();
   }
   confirm_renewals();
   work += answer_reads();
@@ -245,6 +246,7 @@ ConsensusCounts RaftReplica::counts() const {
   counts.arriving_bytes = is_arriving() ? arrival_.bytes : 0;
   counts.arriving_bytes_total = is_arriving() ? arrival_.size_bytes : 0;
   counts.change_waits_for = change_waits_for();
+  counts.voters_without_zone = voters_without_zone().bits();
   if (!is_stopped()) reports_.fill_in(counts.agreement, now_);
   return counts;
 }

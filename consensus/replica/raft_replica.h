@@ -4,7 +4,7 @@
 // raft_snapshots.cc, raft_memory.cc (the bound of the log, and who has enough memory to join),
 // raft_members.cc (members, and who should lead), raft_levels.cc (when streams begin),
 // raft_history.cc (one history, and digests), raft_time.cc (downtime and planned restarts),
-// raft_renewals.cc (the leader confirms renewals).
+// raft_renewals.cc (the leader confirms renewals), raft_zones.cc (the members' zones).
 #pragma once
 
 #include "consensus/core/codec.h"
@@ -189,6 +189,12 @@ class RaftReplica final : public Replica {
   void begin_digest();
   std::uint32_t continue_digest();
 
+  // raft_zones.cc
+  void note_zone(const raft::Entry& entry);
+  std::uint64_t zone_of(NodeId member) const;
+  void update_zones();
+  raft::NodeSet voters_without_zone() const;
+
   // raft_members.cc
   void maybe_give_way();
   bool shows(const MemberChange& change) const;
@@ -290,6 +296,11 @@ class RaftReplica final : public Replica {
     NodeId told_by;
   } newer_members_;  // the newest that a peer has applied
   Nanos describe_at_;
+  struct LoggedZone {
+    Index index;
+    std::uint64_t zone = 0;
+  };
+  std::array<LoggedZone, kNodesMax + 1> logged_zones_{};  // each node's latest one in the log
 
   PeerReports reports_{config_.raft.id};
   raft::NodeSet stamping_;        // peers whose latest message had a stamp

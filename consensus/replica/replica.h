@@ -104,6 +104,10 @@ struct ReplicaConfig {
   // Members compare digests of their state at this interval, plus a second for each MiB of it.
   Nanos digest_interval = seconds(10);
   std::uint64_t zone = 0;  // machine::zone_number() of this node's zone
+  // Whether an entry must be in raft.quorum_zones zones. The replica then sets raft.zones.
+  bool commits_by_zones = false;
+  // By node id, the zones in the configuration. They count for members that have recorded none.
+  std::array<std::uint64_t, kNodesMax + 1> listed_zones{};
   // The time since 1970. It names a history, and measures downtime. 0: there is no such clock.
   std::function<Nanos()> wall_clock = [] { return Nanos{}; };
   durable::OnProgress on_progress;  // called only during the start

@@ -79,7 +79,8 @@ Nanos MembershipManager::pause() const {
 }
 
 void MembershipManager::report_zone_fault() {
-  std::string fault = zone_fault(state_.config(), state_.table());
+  std::string fault =
+      zone_fault(state_.config(), state_.table(), state_.report().consensus.voters_without_zone);
   if (!fault.empty() && fault != zone_fault_) log_.warning(fault);
   zone_fault_ = std::move(fault);
 }
@@ -94,7 +95,8 @@ void MembershipManager::tick(Nanos now) {
 
   const std::string& zone = state_.config().consensus.leader_zone;
   if (!zone.empty() && hand_overs_.is_due(now)) {
-    const NodeId node = better_leader(state_.table(), nodes_in_zone(state_.config(), zone), now);
+    const std::uint64_t preferred = nodes_in_zone(state_.config(), state_.table(), zone);
+    const NodeId node = better_leader(state_.table(), preferred, now);
     if (node != kNoNode) {
       hand_overs_.on_hand_over(now);
       is_busy_ = true;

@@ -494,7 +494,8 @@ LocalFacts NodeModel::local_facts() const {
   if (std::string duplicate = duplicate_of_address(); !duplicate.empty()) {
     facts.discovery.push_back(std::move(duplicate));
   }
-  facts.zone_fault = zone_fault(config_, table_);
+  facts.zone_fault =
+      zone_fault(config_, table_, has_report_ ? report_->consensus.voters_without_zone : 0);
   if (!has_report_) return facts;
   facts.port_up = report_->is_any_port_up();
   facts.port_faults = port_faults();

@@ -121,7 +121,8 @@ struct ConsensusCounts {
   } byzantine;
 
   TableUses tables{};
-  NodeId smallest_member;  // whose memory budget sets the limits; kNoNode: none does
+  NodeId smallest_member;                 // whose memory budget sets the limits; kNoNode: none does
+  std::uint64_t voters_without_zone = 0;  // as far as this node knows; only with quorum_zones
 };
 static_assert(std::is_trivially_copyable_v<ConsensusCounts>);
 

@@ -97,8 +97,8 @@ unit_programs = {
     'tests': {
       'replica': ['replica', ['replica_disk', 'replica_members', 'replica_programs',
         'replica_readings', 'replica_renewals', 'replica_repeats', 'replica_snapshots',
-        'replica_time', 'replica', 'vitals', 'watches', 'byzantine', 'byzantine_paths',
-        'message_parts']],
+        'replica_time', 'replica_zones', 'replica', 'vitals', 'watches', 'byzantine',
+        'byzantine_paths', 'message_parts']],
       'stream': ['stream', ['index', 'cluster', 'rights', 'durability', 'zones', 'comparison',
         'overload']],
     },

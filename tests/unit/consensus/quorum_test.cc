@@ -280,6 +280,37 @@ TEST(ZoneCommitted, IsInAsManyZonesAsAskedForOrInAllThereAre) {
   EXPECT_EQ(zone_committed_index(voters, acked, zone_of, {}, 4), Index{5});
 }
 
+TEST(ZoneCommitted, CountsAVoterOfUnknownZoneOnlyForAMissingZone) {
+  // A character for each voter. The stored entry is committed if `commits`.
+  struct Case {
+    std::string zones, stored;
+    std::uint32_t wanted;
+    bool commits;
+  };
+  for (const Case& c : std::vector<Case>{{"aa?", "110", 2, false},
+                                         {"aa?", "101", 2, true},
+                                         {"ab?", "101", 2, false},
+                                         {"ab?", "110", 2, true},
+                                         {"ab?", "110", 3, false},
+                                         {"ab?", "111", 3, true},
+                                         {"a??", "011", 2, false},
+                                         {"a??", "110", 2, true},
+                                         {"a??", "110", 3, false},
+                                         {"???", "110", 2, true},
+                                         {"aa?", "110", 1, true},
+                                         {"?", "1", 2, true}}) {
+    const auto acked = [&](NodeId id) { return Index{c.stored[id.value - 1U] == '1' ? 1U : 0U}; };
+    const auto zone_of = [&](NodeId id) {
+      const char zone = c.zones[id.value - 1U];
+      return zone == '?' ? kUnknownZone : Zone{static_cast<std::uint8_t>(zone)};
+    };
+    const NodeSet voters = first_nodes(static_cast<std::uint32_t>(c.zones.size()));
+    EXPECT_EQ(zone_committed_index(voters, acked, zone_of, {}, c.wanted),
+              Index{c.commits ? 1U : 0U})
+        << c.zones << " " << c.stored << " " << c.wanted;
+  }
+}
+
 TEST(ZoneCommitted, WaitsForTheSecondZoneUntilItIsHeldForLost) {
   // Three voters in zone 1 hold 9, the two in zone 2 hold 4.
   const NodeSet voters = first_nodes(5);

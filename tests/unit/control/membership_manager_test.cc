@@ -194,6 +194,33 @@ TEST_F(MembershipManagerTest, SaysWhichLossOfAZoneTheVotersDoNotSurvive) {
   EXPECT_EQ(zone_fault(config_, state_->table()), "");
 }
 
+TEST_F(MembershipManagerTest, GoesByEachNodesOwnZoneBeforeTheListedOne) {
+  config_.consensus.quorum_zones = 2;
+  start();
+  NodeTable& table = state_->table();
+  table.at(kThree).record.identity.zone = "az-2";
+  EXPECT_EQ(nodes_in_zone(config_, table, "az-2"), bits({kTwo, kThree}));
+  EXPECT_EQ(nodes_in_zone(config_, table, "az-3"), 0U);
+  EXPECT_NE(zone_fault(config_, table).find("there is none in az-4"), std::string::npos);
+}
+
+TEST_F(MembershipManagerTest, ReportsAVoterWithoutAKnownZone) {
+  config_.consensus.quorum_zones = 2;
+  start();
+  const auto reports = [&](const std::string& nodes) {
+    const std::string fault =
+        zone_fault(config_, state_->table(), state_->report().consensus.voters_without_zone);
+    return fault.find("no zone is known for " + nodes + ":") != std::string::npos;
+  };
+  report_->consensus.voters_without_zone = bits({kTwo});
+  pass(seconds(1));
+  EXPECT_TRUE(reports("node 2"));
+  for (const NodeId node : {kThree, kFour}) state_->table().at(node).record.identity.version = "1";
+  EXPECT_TRUE(reports("nodes 2 and 3")) << "node 3 says that it has none; node 4 is a learner";
+  config_.consensus.quorum_zones = 1;
+  EXPECT_EQ(zone_fault(config_, state_->table(), bits({kTwo})), "");
+}
+
 TEST_F(MembershipManagerTest, WarnsOfZonesWhoseLossStopsTheQuorum) {
   EXPECT_TRUE(zone_warnings(config_).empty());
   config_.consensus.quorum_zones = 3;
