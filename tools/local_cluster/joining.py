@@ -30,7 +30,7 @@ from local_cluster.command_line import Options, same_command, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
 from local_cluster.membership import MEMBERS_MAX
-from local_cluster.node_files import Json
+from local_cluster.node_files import HEADER_BYTES_MAX, Json
 from local_cluster.place import DEPLOY, MAIN
 from local_cluster.programs import CliFailed
 from local_cluster.text_file import read_text
@@ -38,7 +38,6 @@ from local_cluster.waiting import Failed, TimedOut, ignore_signals, until
 
 ADDRESSES_MAX = 63  # of /discovery/addresses
 HELD_FRAMES_MAX = 65_536
-HEADER_BYTES_MAX = 160  # of IPv6, UDP and an encrypted frame, with a margin
 
 
 @dataclasses.dataclass(frozen=True)
@@ -385,7 +384,7 @@ def _settings_for(cluster: Json, mtu: int, zone: str) -> Json:
         needed = limits["held_frames"] * cluster["mtu"] // (mtu - HEADER_BYTES_MAX)
         limits["held_frames"] = min(needed, HELD_FRAMES_MAX)
     if settings.get("consensus", {}).get("quorum_zones", 1) > 1:
-        # The dataplane knows only the zones of its file.
+        # A configuration must list nodes in that many zones.
         settings["cluster_nodes"] = [
             {"node_id": one["node_id"], "zone": one["zone"],
              "endpoints": [{"address": one["address"]}]} for one in cluster["members"]]

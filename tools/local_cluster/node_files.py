@@ -5,6 +5,7 @@ nodes have their sockets in one folder.
 """
 import contextlib
 import json
+import math
 import os
 import typing
 
@@ -13,6 +14,10 @@ from local_cluster import programs
 Json = dict[str, typing.Any]
 ZONES = 3
 AUDIT_MB = 16  # of each file of an installed node's audit log
+FABRIC_MTU, CARD_MTU = 9000, 1500  # the defaults of these ports
+HEADER_BYTES_MAX = 160  # of IPv6, UDP and an encrypted frame, with a margin
+HELD_MESSAGES = 9  # /limits/held_frames must hold this many of the longest message
+DEFAULT_LIMITS = {"message_bytes_max": 64 << 10, "window_bytes": 1 << 20, "held_frames": 512}
 # With RINGROAD_TIMERS=generous, as the tests set it: a node that gets no CPU for a moment loses
 # neither its links nor its leadership.
 GENEROUS_TIMERS: Json = {
@@ -107,6 +112,20 @@ def make_log(build: str, folder: str, node: int, members: typing.Iterable[int],
     options = ["--cluster", cluster] if cluster else []
     _format(programs.format_log(build, folder, node, members, *options), folder)
     return {"consensus": {"directory": folder}}
+
+
+def restore_log(build: str, folder: str, node: int, members: typing.Iterable[int], cluster: str,
+                backup: str, mtu: int, failure: str) -> Json:
+    """Makes the node's log from a backup. Returns the limits that its largest entry requires."""
+    done = programs.run(programs.format_log(build, folder, node, members, "--cluster", cluster,
+                                            "--json", backup, verb="restore"), failure, "")
+    step = DEFAULT_LIMITS["message_bytes_max"]
+    size = math.ceil(json.loads(done.stdout)["message_bytes_needed"] / step) * step
+    if size <= step:
+        return {}
+    needed = {"message_bytes_max": size, "window_bytes": size,
+              "held_frames": HELD_MESSAGES * math.ceil(size / (mtu - HEADER_BYTES_MAX))}
+    return {key: max(value, DEFAULT_LIMITS[key]) for key, value in needed.items()}
 
 
 def _format(command: list[str], folder: str) -> None:

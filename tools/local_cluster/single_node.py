@@ -153,14 +153,19 @@ def _take_id(deployment: Deployment, node: int) -> None:
         deployment.remember("data", f"{deployment.directory}/consensus/node-{node}")
 
 
-def _make_log(deployment: Deployment, first_members: typing.Iterable[int], backup: str) -> None:
+def _make_log(deployment: Deployment, first_members: typing.Iterable[int], backup: str,
+              mtu: int) -> Json:
+    """Returns the limits that the backup requires."""
     place = deployment.build, deployment.log_folder, deployment.node, first_members
     if not backup:
         node_files.make_log(*place, deployment.cluster)
-        return
+        return {}
     say(f"restore  {backup}")
-    programs.run(programs.format_log(*place, "--cluster", deployment.cluster, backup,
-                                     verb="restore"), "nothing was restored", "")
+    limits = node_files.restore_log(*place, deployment.cluster, backup, mtu, "nothing was restored")
+    if limits:
+        say(f"limits   /limits/message_bytes_max is {limits['message_bytes_max']}, "
+            "for the backup's largest entry")
+    return limits
 
 
 def create(deployment: Deployment, port: Port, mtu: int, cluster: Json, options: Options) -> None:
@@ -170,11 +175,11 @@ def create(deployment: Deployment, port: Port, mtu: int, cluster: Json, options:
     _take_id(deployment, node)
     say(f"node     {node} of cluster {deployment.cluster} at {port.ip}, MTU {mtu}, "
         f"{deployment.security}\n         in {os.path.dirname(deployment.config_of(node))}")
-    _make_log(deployment, cluster["first_members"], options.get("--restore", ""))
+    limits = _make_log(deployment, cluster["first_members"], options.get("--restore", ""), mtu)
     config = node_files.with_timers({
         "cluster": {"name": deployment.cluster}, "local_node": {"node_id": node},
         "discovery": {"answer": True, "multicast": False, "forget_after_s": FORGET_SECONDS},
-        "limits": {"nodes_max": cluster["nodes_max"]},
+        "limits": {"nodes_max": cluster["nodes_max"], **limits},
         "security": {"tls": {"directory": deployment.tls_folder}},
         "consensus": {"directory": deployment.log_folder},
         "host": {"socket": f"{deployment.own_sockets}/node-{node}.sock", "group": group},

@@ -72,11 +72,11 @@ def _make_log(deployment: Deployment, folder: str, node: int) -> node_files.Json
                                              f"{deployment.directory}/tls")
     if deployment.backup:
         say(f"restore  node {node} from {deployment.backup}")
-        programs.run(programs.format_log(deployment.build, folder, node,
-                                         deployment.nodes[:VOTERS_MAX], "--cluster",
-                                         deployment.cluster, deployment.backup, verb="restore"),
-                     f"node {node} is not restored", "")
-        return {"consensus": {"directory": folder}}
+        mtu = node_files.FABRIC_MTU if deployment.fabric == "memif" else node_files.CARD_MTU
+        limits = node_files.restore_log(deployment.build, folder, node,
+                                        deployment.nodes[:VOTERS_MAX], deployment.cluster,
+                                        deployment.backup, mtu, f"node {node} is not restored")
+        return {"consensus": {"directory": folder}, **({"limits": limits} if limits else {})}
     return node_files.make_log(deployment.build, folder, node, deployment.nodes[:VOTERS_MAX],
                                deployment.cluster)
 
@@ -117,11 +117,14 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
     if deployment.fabric != "memif":
         port = node_files.vhost_end(f"{deployment.sockets}/port-{node}.sock", listens=False)
     remote = {"remote": {"listen": addresses.with_port(*_loopback_port(node))}}
+    sizes = {**limits_of(deployment.cluster_size), **discovery_of(deployment)}
+    if "limits" in consensus:
+        sizes["limits"] = sizes.get("limits", {}) | consensus.pop("limits")
     node_files.write_config(
         deployment.directory, node, deployment.nodes, sockets=deployment.sockets, with_zones=True,
         cluster={"name": deployment.cluster}, security={"tls": security},
         cpu={"io_lcores": machine.IO_LCORES_MAX}, memory=memory,
-        **{**limits_of(deployment.cluster_size), **discovery_of(deployment)}, **consensus, **port,
+        **sizes, **consensus, **port,
         control={"socket": deployment.control_socket_of(node), "group": "",
                  "audit": {"file": deployment.log_of(f"node-{node}-audit")},
                  **(remote if deployment.ports_lock else {})},

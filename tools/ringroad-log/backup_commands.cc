@@ -1,9 +1,11 @@
 #include "tools/ringroad-log/backup_commands.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
 
+#include "consensus/lcore/replica_settings.h"
 #include "consensus/log/log_writer.h"
 #include "consensus/log/posix_file_system.h"
 #include "consensus/log/snapshot_store.h"
@@ -44,10 +46,13 @@ void count_found(BackupSummary& summary, std::uint64_t entries) {
 void print_summary(const std::string& path, const BackupSummary& summary, bool is_json,
                    std::ostream& out) {
   if (is_json) {
-    const nlohmann::json answer = {
+    nlohmann::json answer = {
         {"checksum", summary.checksum}, {"index", summary.index.value},
         {"keys", summary.keys},         {"streams", summary.streams},
         {"entries", summary.entries},   {"lost_entries", summary.lost_entries}};
+    if (summary.message_bytes_needed != 0) {
+      answer["message_bytes_needed"] = summary.message_bytes_needed;
+    }
     out << answer.dump(2) << "\n";
     return;
   }
@@ -85,6 +90,7 @@ class RecordChecker {
       fits = item.position.value >= range.next && item.position.value <= range.last &&
              item.payload.size() >= machine::kEntryBytesMin;
       range.next = item.position.value + 1;
+      note_size(item.payload.size());
       ++count;
       return fits;
     });
@@ -100,11 +106,27 @@ class RecordChecker {
     std::uint64_t next = 0, last = 0;
   };
 
+  void note_size(std::uint64_t item_bytes) {
+    summary_->message_bytes_needed =
+        std::max(summary_->message_bytes_needed, item_bytes + consensus::kMessageOverheadMax);
+  }
+
+  void note_sizes(const machine::State& state) {
+    note_size(0);
+    for (const auto& [key, record] : state.registry.keys().map()) {
+      note_size(key.size() + record.value.size());
+    }
+    for (auto at = state.log.first(); at <= state.log.last(); ++at.value) {
+      note_size(state.log.item(at).payload.size());
+    }
+  }
+
   bool take_state(backup::Bytes bytes) {
     if (!state_.feed(bytes)) return false;
     const auto state = state_.finish();
     if (state == nullptr) return true;
     summary_ = summary_of(*state);
+    note_sizes(*state);
     for (const auto& [name, stream] : std::as_const(state->streams).map()) {
       ranges_[stream.id.value] = {stream.first, stream.last};
     }
@@ -286,6 +308,11 @@ int restore(const Options& options, const FormatOptions& node, std::ostream& out
   if (!status.ok()) {
     for (const std::string& name : names_in(node.folder)) (*files)->remove(name).IgnoreError();
     return fail(status, err);
+  }
+  if (summary->message_bytes_needed > kMessageBytesMaxDefault) {
+    err << "the backup has entries above the default message size: to read them, all nodes need a "
+           "/limits/message_bytes_max of at least "
+        << summary->message_bytes_needed << "\n";
   }
   print_summary(node.folder, *summary, options.is_json, out);
   return kExitOk;

@@ -12,6 +12,8 @@ struct BackupSummary {
   std::string checksum;
   raft::Index index;
   std::uint64_t keys = 0, streams = 0, entries = 0, lost_entries = 0;
+  // The least /limits/message_bytes_max at which all can be read. Only check_backup() sets it.
+  std::uint64_t message_bytes_needed = 0;
 };
 
 // Reads all of it, and holds the replicated state in memory meanwhile. Progress goes to `err`.

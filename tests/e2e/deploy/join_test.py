@@ -252,6 +252,23 @@ def test_a_new_machine_gets_the_settings_that_must_agree(scene):
     check_work(a, d)
 
 
+def test_a_restored_cluster_is_sized_for_the_largest_entry(scene):
+    _, a, b = first_and_others(scene, 2)
+    for size, write, read in (
+            (200_000, "registry put big - <big", "registry get big"),
+            (1_048_200, "topic declare big; ringroad topic publish big -f big",
+             "topic follow big --kept --raw")):
+        edit(a, 1, lambda config: config["limits"].update(
+            message_bytes_max=2 << 20, window_bytes=2 << 20, held_frames=16384))
+        a.run(f"ringroad-deploy restart; head -c {size} /dev/zero >big; ringroad {write}")
+        a.run("rm -f backup; ringroad cluster backup backup; ringroad-deploy destroy")
+        a.run("ringroad-deploy init --restore backup")
+        assert a.run(f"ringroad {read} | tr -d '\\n' | wc -c").out[-1] == str(size)
+        a.run("rm backup; ringroad cluster backup backup")
+    b.join(a.invite())
+    assert b.run(f"ringroad {read} | tr -d '\\n' | wc -c").out[-1] == str(size)
+
+
 def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
     _, a, *others = first_and_others(scene, 4, "--address fd99::1 --name six")
     a.run("ringroad queue submit kept first")
