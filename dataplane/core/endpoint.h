@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 
 #include "dataplane/base/ids.h"
@@ -57,6 +58,14 @@ class Sender {
   ~Sender() = default;
 };
 
+// The messages that an endpoint has taken and not released.
+struct Occupancy {
+  static constexpr std::uint32_t kFull = 1 << 16;
+
+  std::uint32_t fill = 0;      // of its slots or its bytes, whichever is more; up to kFull
+  std::uint32_t released = 0;  // messages so far; wraps
+};
+
 class Endpoint {
  public:
   virtual ~Endpoint() = default;
@@ -68,6 +77,10 @@ class Endpoint {
   [[nodiscard]] virtual std::size_t on_messages(const InboundBurst& /*burst*/) { return 0; }
   // Whether it would take a message of that length now. True where it can't tell.
   [[nodiscard]] virtual bool has_room(std::uint32_t /*length*/) { return true; }
+  // Empty where it can't tell. Its senders then take no turns (node/receiver_turns.h).
+  [[nodiscard]] virtual std::optional<Occupancy> occupancy() { return std::nullopt; }
+  // A message waits until the endpoint has released more. That counts as if it had found no room.
+  virtual void on_held_back() {}
 
   // The payload named by `token` is the endpoint's again. Called for every accepted message.
   virtual void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) = 0;

@@ -110,7 +110,7 @@ struct InboundMessage {
   std::span<const std::span<const std::byte>> pieces;
   bool is_returnable = false;  // its sender takes it back
   std::uint8_t marks = 0;      // kMarkInLine, kMarkBeginsLine
-  std::uint16_t owner = 0;     // in a line: the index of its sender over there
+  std::uint16_t owner = 0;     // its sender's index, if in a line or from this node
 
   // Copies the payload to `out`, which has room for `length` bytes.
   void copy_to(std::byte* out) const {

@@ -85,6 +85,8 @@ class Application final : public Endpoint, public RingReader {
     return receiving_.put(burst, !is_shown_near_);
   }
   bool has_room(std::uint32_t length) override { return receiving_.has_room(length); }
+  std::optional<Occupancy> occupancy() override { return receiving_.occupancy(); }
+  void on_held_back() override { receiving_.note_refusal(); }
   Endpoint* on_lane(std::size_t lane) override { return on_lanes_[lane].get(); }
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;

@@ -135,6 +135,14 @@ class BlockAllocator {
     for (const std::uint32_t offset : offsets.subspan(cached)) merge(offset / kBlockBytes, order);
   }
 
+  std::uint32_t arena_bytes() const { return blocks_ * kBlockBytes; }
+  // Of the blocks that are handed out. Looks at all caches, so that they need to keep no sum.
+  std::uint32_t bytes_in_use() const {
+    std::uint32_t used = blocks_ - listed_blocks_;
+    for (unsigned order = 0; order < kOrders; ++order) used -= caches_[order].count << order;
+    return used * kBlockBytes;
+  }
+
   // Whether it is known which blocks come next for `bytes`.
   static constexpr bool can_foresee(std::uint32_t bytes) {
     return order_of(bytes) <= kFifoOrderMax;
@@ -187,6 +195,7 @@ class BlockAllocator {
     if (heads_[order] != kNone) links_of(heads_[order]).previous = block;
     heads_[order] = block;
     free_order_[block] = static_cast<std::uint8_t>(order);
+    listed_blocks_ += 1U << order;
   }
 
   void remove_free(std::uint32_t block, unsigned order) {
@@ -198,6 +207,7 @@ class BlockAllocator {
     }
     if (links.next != kNone) links_of(links.next).previous = links.previous;
     free_order_[block] = kNotFree;
+    listed_blocks_ -= 1U << order;
   }
 
   std::uint32_t take(unsigned order) {
@@ -239,6 +249,7 @@ class BlockAllocator {
   }
 
   std::uint32_t blocks_;
+  std::uint32_t listed_blocks_ = 0;       // of kBlockBytes, in the buddy lists
   std::vector<Links> links_;              // of free blocks, by first block
   std::vector<std::uint8_t> free_order_;  // of a free block's first; kNotFree elsewhere
   std::array<std::uint32_t, kOrders> heads_{};

@@ -31,6 +31,11 @@ class alignas(kCacheLineBytes) LaneReceiver final : public Endpoint {
     was_offered_ = true;
     return ring_.has_room(length);
   }
+  std::optional<Occupancy> occupancy() override { return ring_.occupancy(); }
+  void on_held_back() override {
+    was_offered_ = true;
+    ring_.note_refusal();
+  }
   void on_outcome(NodeId /*peer*/, std::uint64_t /*token*/, Outcome /*outcome*/) override {}
 
   std::uint32_t poll(Nanos now, Sender& /*sender*/) override {

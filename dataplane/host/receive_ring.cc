@@ -55,10 +55,7 @@ std::uint32_t ReceiveRing::allocate(std::uint32_t length) {
   if (free_slot_count_ == 0) take_returns();
   const std::uint32_t offset =
       free_slot_count_ == 0 ? BlockAllocator::kNone : receive_blocks_.allocate(length);
-  if (offset == BlockAllocator::kNone) {
-    stalled_ = true;
-    add(refusals_);
-  }
+  if (offset == BlockAllocator::kNone) note_refusal();
   return offset;
 }
 
@@ -67,6 +64,18 @@ bool ReceiveRing::has_room(std::uint32_t length) {
   const std::uint32_t offset = allocate(length);
   if (offset != BlockAllocator::kNone) receive_blocks_.release(offset, length);
   return offset != BlockAllocator::kNone;
+}
+
+std::optional<Occupancy> ReceiveRing::occupancy() {
+  take_returns();
+  if (reader_.is_broken()) return std::nullopt;
+  const auto fill = [](std::uint64_t used, std::uint64_t all) {
+    return static_cast<std::uint32_t>(used * Occupancy::kFull / all);
+  };
+  return Occupancy{
+      .fill = std::max(fill(slots_in_use(), kReceiveSlots),
+                       fill(receive_blocks_.bytes_in_use(), receive_blocks_.arena_bytes())),
+      .released = return_head_};
 }
 
 DeliverResult ReceiveRing::put(const InboundMessage& message) {

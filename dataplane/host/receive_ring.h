@@ -8,10 +8,11 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
-#include "dataplane/core/message.h"
+#include "dataplane/core/endpoint.h"
 #include "dataplane/host/block_allocator.h"
 #include "dataplane/host/lane_layout.h"
 #include "dataplane/host/protocol.h"
@@ -58,6 +59,11 @@ class ReceiveRing {
   DeliverResult put(const InboundMessage& message);
   std::size_t put(const InboundBurst& burst, bool is_far);
   bool has_room(std::uint32_t length);
+  std::optional<Occupancy> occupancy();
+  void note_refusal() {
+    stalled_ = true;
+    add(refusals_);
+  }
   bool has_unpublished() const { return published_tail_ != receive_tail_; }
   void publish();
 

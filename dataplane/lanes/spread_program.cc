@@ -19,6 +19,8 @@ class Guest final : public Endpoint {
     return receiver_.on_messages(burst);
   }
   bool has_room(std::uint32_t length) override { return receiver_.has_room(length); }
+  std::optional<Occupancy> occupancy() override { return receiver_.occupancy(); }
+  void on_held_back() override { receiver_.on_held_back(); }
   void on_outcome(NodeId /*peer*/, std::uint64_t token, Outcome outcome) override {
     relay_->on_outcome(token, outcome);
   }

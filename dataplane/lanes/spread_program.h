@@ -38,6 +38,8 @@ class SpreadProgram final : public Endpoint, private Sender {
     return receiver().on_messages(burst);
   }
   bool has_room(std::uint32_t length) override { return receiver().has_room(length); }
+  std::optional<Occupancy> occupancy() override { return receiver().occupancy(); }
+  void on_held_back() override { receiver().on_held_back(); }
   // Only messages within the node end alone.
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override {
     program_.on_outcome(peer, token, outcome);

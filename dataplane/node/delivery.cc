@@ -30,6 +30,7 @@ void Delivery::detach(std::uint16_t index) {
   bindings_.unbind_all(index);
   local_[index].fill({});
   patience_.forget(index);
+  turns_.forget_receiver(index);
   const auto forget = [index](auto& all) {
     for (Streams& streams : all) {
       for (Partial& partial : streams) partial.taken.remove(index);
@@ -94,7 +95,8 @@ SendResult Delivery::send(const OutboundMessage& message) {
                                .type = message.type,
                                .priority = message.priority,
                                .length = message.length,
-                               .pieces = pieces};
+                               .pieces = pieces,
+                               .owner = message.owner};
   const bool is_request = message.type == kRegistryRequest && service_ != nullptr;
   const DeliverResult result =
       is_request ? service_->on_request(message.owner, inbound) : deliver(inbound, partial);
@@ -106,20 +108,30 @@ SendResult Delivery::send(const OutboundMessage& message) {
 }
 
 // Only to a single receiver. An endpoint sends no burst while an earlier message of that stream
-// waits for some of its receivers, so no Partial describes any of these.
+// waits for some of its receivers, so no Partial describes any of these. A burst does not name
+// its sender, so it cannot take a turn.
 std::size_t Delivery::send_burst(const InboundBurst& burst) {
   const Receivers receivers = receivers_of(burst.type);
-  if (!receivers.is_one()) return 0;
+  if (!receivers.is_one() || turns_.has_flows(receivers.one())) return 0;
   const std::size_t delivered = endpoints_[receivers.one()]->on_messages(burst);
   statistics_.local += delivered;
   statistics_.delivered += delivered;
   return delivered;
 }
 
+// A reply is never held back, but other flows leave room for one that was refused.
 DeliverResult Delivery::answer(std::uint16_t owner, const InboundMessage& message) {
   RR_CHECK(owner < kEndpointsMax);
   Endpoint* endpoint = endpoints_[owner];
-  return endpoint == nullptr ? DeliverResult::kNoReceiver : endpoint->on_message(message);
+  if (endpoint == nullptr) return DeliverResult::kNoReceiver;
+  const DeliverResult result = endpoint->on_message(message);
+  const ReceiverTurns::Flow flow{self_, kConsensusIndex, message.priority};
+  if (result == DeliverResult::kBusy) {
+    turns_.on_refused(owner, flow, message.length, ReceiverTurns::Retry::kLater);
+  } else if (turns_.has_flows(owner)) {
+    turns_.on_taken(owner, flow, ReceiverTurns::cost_of(message.length));
+  }
+  return result;
 }
 
 // ---- from peers ----
@@ -135,7 +147,9 @@ std::size_t Delivery::on_messages(const InboundBurst& burst) {
   const std::uint16_t id = ids_.of(receiver);
   if (!gates_.is_free(burst.from, burst.priority, id)) [[unlikely]]
     return 0;
-  const std::size_t delivered = endpoints_[receiver]->on_messages(burst);
+  const std::size_t delivered = turns_.has_flows(receiver)
+                                    ? offer_in_turn(burst, receiver)
+                                    : endpoints_[receiver]->on_messages(burst);
   if (delivered != 0) gates_.on_taken(id);
   statistics_.delivered += delivered;
   return delivered;
@@ -181,12 +195,16 @@ DeliverResult Delivery::deliver_alone(const InboundMessage& message, std::uint16
   const std::uint16_t id = ids_.of(receiver);
   if (!gates_.lets_in(message, id)) [[unlikely]]
     return returned_for(id);
-  const DeliverResult result = endpoints_[receiver]->on_message(message);
+  const DeliverResult result = turns_.has_flows(receiver)
+                                   ? offer_in_turn(message, receiver)
+                                   : endpoints_[receiver]->on_message(message);
   if (result != DeliverResult::kBusy) [[likely]] {
     gates_.on_taken(id);
     return result;
   }
-  return gates_.sends_back(message, id, is_only_receiver(receiver)) ? returned_for(id) : result;
+  const bool is_returned = gates_.sends_back(message, id, is_only_receiver(receiver));
+  note_refusal(message, receiver, is_returned);
+  return is_returned ? returned_for(id) : result;
 }
 
 // Together they are one receiver: all have room, or none gets it. Delivered when one of them took
@@ -198,14 +216,23 @@ DeliverResult Delivery::deliver_shared(const InboundMessage& message, Partial& p
     const std::size_t first = receivers.first();
     const std::uint16_t group = is_live ? live_group_of(first) : ids_.of(first);
     if (!gates_.lets_in(message, group)) return returned_for(group);
-    EndpointSet full;
-    receivers.for_each([&](std::size_t index) {
-      if (!endpoints_[index]->has_room(message.length)) full.add(index);
-    });
+    const EndpointSet full = find_full(message, receivers);
     const EndpointSet skipped =
         is_live ? patience_.skip(receivers, full, gates_.now()) : EndpointSet{};
+    // A subscriber keeps room for the flow's next message, also if it misses this one.
+    skipped.for_each([&](std::size_t index) {
+      turns_.on_refused(index, flow_of(message), message.length, ReceiverTurns::Retry::kLater);
+    });
     if (!full.without(skipped).is_empty()) {
-      return gates_.sends_back(message, group, false) ? returned_for(group) : DeliverResult::kBusy;
+      const bool is_returned = gates_.sends_back(message, group, false);
+      receivers.without(skipped).for_each([&](std::size_t index) {
+        if (full.has(index)) {
+          note_refusal(message, index, is_returned);
+        } else if (turns_.has_flows(index)) {  // it keeps its room until the others have some
+          turns_.on_refused(index, flow_of(message), message.length, ReceiverTurns::Retry::kLater);
+        }
+      });
+      return is_returned ? returned_for(group) : DeliverResult::kBusy;
     }
     gates_.on_taken(group);
     partial.taken = skipped;
@@ -214,6 +241,8 @@ DeliverResult Delivery::deliver_shared(const InboundMessage& message, Partial& p
   receivers.without(partial.taken).for_each([&](std::size_t index) {
     const DeliverResult result = endpoints_[index]->on_message(message);
     if (result == DeliverResult::kBusy) return;
+    if (turns_.has_flows(index)) [[unlikely]]
+      turns_.on_taken(index, flow_of(message), ReceiverTurns::cost_of(message.length));
     partial.taken.add(index);
     partial.delivered |= result == DeliverResult::kDelivered;
   });
@@ -231,6 +260,58 @@ bool Delivery::has_partial() const {
     }
   }
   return false;
+}
+
+// ---- turns at a program that has had no room ----
+
+ReceiverTurns::Flow Delivery::flow_of(const InboundMessage& message) const {
+  const bool names_sender = message.from == self_ || (message.marks & kMarkInLine) != 0;
+  return {message.from, names_sender ? message.owner : ReceiverTurns::Flow::kWholeNode,
+          message.priority};
+}
+
+std::size_t Delivery::offer_in_turn(const InboundBurst& burst, std::uint16_t receiver) {
+  Endpoint& endpoint = *endpoints_[receiver];
+  const ReceiverTurns::Flow flow{.node = burst.from, .priority = burst.priority};
+  if (!turns_.admits(receiver, endpoint, flow)) return 0;
+  const std::size_t delivered = endpoint.on_messages(burst);
+  std::uint64_t cost = 0;
+  for (std::size_t i = 0; i < delivered; ++i) cost += ReceiverTurns::cost_of(burst.length(i));
+  if (delivered != 0) turns_.on_taken(receiver, flow, cost);
+  return delivered;
+}
+
+DeliverResult Delivery::offer_in_turn(const InboundMessage& message, std::uint16_t receiver) {
+  Endpoint& endpoint = *endpoints_[receiver];
+  const ReceiverTurns::Flow flow = flow_of(message);
+  if (!turns_.admits(receiver, endpoint, flow)) return DeliverResult::kBusy;
+  const DeliverResult result = endpoint.on_message(message);
+  if (result != DeliverResult::kBusy) {
+    turns_.on_taken(receiver, flow, ReceiverTurns::cost_of(message.length));
+  }
+  return result;
+}
+
+void Delivery::note_refusal(const InboundMessage& message, std::size_t receiver, bool is_returned) {
+  using Retry = ReceiverTurns::Retry;
+  const ReceiverTurns::Flow flow = flow_of(message);
+  // The message will come again in its sender's line, which is another flow.
+  if (is_returned && flow.sender == ReceiverTurns::Flow::kWholeNode) {
+    return turns_.forget(receiver, flow);
+  }
+  turns_.on_refused(receiver, flow, message.length, is_returned ? Retry::kLater : Retry::kNextPass);
+}
+
+// The receivers that have no room for the message, or keep it for other flows.
+EndpointSet Delivery::find_full(const InboundMessage& message, const EndpointSet& receivers) {
+  EndpointSet full;
+  receivers.for_each([&](std::size_t index) {
+    Endpoint& endpoint = *endpoints_[index];
+    const bool is_held_back =
+        turns_.has_flows(index) && !turns_.admits(index, endpoint, flow_of(message));
+    if (is_held_back || !endpoint.has_room(message.length)) full.add(index);
+  });
+  return full;
 }
 
 // ---- outcomes ----

@@ -17,6 +17,7 @@
 #include "dataplane/node/bindings.h"
 #include "dataplane/node/live_patience.h"
 #include "dataplane/node/receiver_ids.h"
+#include "dataplane/node/receiver_turns.h"
 
 namespace ringroad {
 
@@ -71,9 +72,13 @@ class Delivery {
   [[nodiscard]] DeliverResult answer(std::uint16_t owner, const InboundMessage& message);
 
   // Once a pass, before any message. And when to look again at one that waits for its program.
-  void begin_pass(Nanos now) { gates_.begin_pass(now); }
+  void begin_pass(Nanos now) {
+    gates_.begin_pass(now);
+    turns_.begin_pass(now);
+  }
   Nanos next_deadline() const {
-    return std::min(gates_.next_deadline(), patience_.next_deadline(gates_.now()));
+    return std::min(
+        {gates_.next_deadline(), turns_.next_deadline(), patience_.next_deadline(gates_.now())});
   }
 
   // Messages of peers, as LinkSink hands them over.
@@ -88,6 +93,7 @@ class Delivery {
   void forget_peer(NodeId peer) {
     from_peers_[peer.value].fill({});
     gates_.forget_peer(peer);
+    turns_.forget_peer(peer);
   }
 
   // From now on, messages of peers wait undelivered, those of priority 0 aside. What some of its
@@ -123,6 +129,11 @@ class Delivery {
   DeliverResult deliver(const InboundMessage& message, Partial& partial);
   bool is_only_receiver(std::uint16_t index);
   DeliverResult deliver_alone(const InboundMessage& message, std::uint16_t receiver);
+  ReceiverTurns::Flow flow_of(const InboundMessage& message) const;
+  std::size_t offer_in_turn(const InboundBurst& burst, std::uint16_t receiver);
+  DeliverResult offer_in_turn(const InboundMessage& message, std::uint16_t receiver);
+  void note_refusal(const InboundMessage& message, std::size_t receiver, bool is_returned);
+  EndpointSet find_full(const InboundMessage& message, const EndpointSet& receivers);
   DeliverResult deliver_shared(const InboundMessage& message, Partial& partial,
                                const EndpointSet& receivers);
 
@@ -130,6 +141,7 @@ class Delivery {
   const std::uint32_t message_bytes_max_;
   Bindings bindings_;
   ReceiverGates gates_;
+  ReceiverTurns turns_;
   ReceiverIds ids_;
   LivePatience patience_;
   std::uint16_t only_receiver_ = kNobody;  // as of so many changes of the bindings

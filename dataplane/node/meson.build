@@ -6,7 +6,7 @@ report_dep = declare_dependency(link_with: report_lib,
 
 # The endpoints of a node. Pure.
 delivery_lib = static_library('ringroad_delivery', 'bindings.cc', 'delivery.cc',
-  'live_patience.cc', 'receiver_ids.cc',
+  'live_patience.cc', 'receiver_ids.cc', 'receiver_turns.cc',
   cpp_args: fast_path_arguments,
   override_options: hot_options, dependencies: [base_dep, core_dep])
 delivery_dep = declare_dependency(link_with: delivery_lib, dependencies: [base_dep, core_dep])

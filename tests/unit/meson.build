@@ -108,7 +108,7 @@ unit_programs = {
     'dependencies': [host_test_deps],
     'sources': ['../../consensus/machine/answer.cc', '../../dataplane/client/base64.cc'],
     'tests': {
-      'host-application': ['host', ['application', 'lane_rings']],
+      'host-application': ['host', ['application', 'lane_rings', 'turns']],
       'host-client': ['host', ['batch', 'client_attach', 'client_fork', 'client', 'client_wait',
         'local', 'options']],
       'host-control': ['host', ['control']],

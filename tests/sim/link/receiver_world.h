@@ -8,13 +8,16 @@
 #include <array>
 #include <cstring>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "dataplane/base/prng.h"
 #include "dataplane/core/link.h"
 #include "dataplane/core/receiver_lines.h"
+#include "dataplane/host/block_allocator.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/node/delivery.h"
 
@@ -32,6 +35,7 @@ struct Shape {
   std::uint16_t nodes = 1, senders_each = 3;
   std::uint32_t programs = 6;
   std::uint32_t message_bytes = sizeof(Payload);
+  std::vector<std::uint32_t> message_bytes_by_node;  // empty: all have `message_bytes`
   double loss_share = 0;
   std::uint32_t frame_bytes = 8'192;
   // Nodes of earlier releases know no returns.
@@ -69,7 +73,20 @@ class Link1 : public LinkSink {
 class ReceivingPrograms {
  public:
   struct Program final : Endpoint {
-    bool has_room(std::uint32_t) override { return inbox.size() < room; }
+    bool has_room(std::uint32_t length) override {
+      if (inbox.size() >= room || !arena) return inbox.size() < room;
+      const std::uint32_t offset = arena->allocate(length);
+      if (offset != host::BlockAllocator::kNone) arena->release(offset, length);
+      return offset != host::BlockAllocator::kNone;
+    }
+    std::optional<Occupancy> occupancy() override {
+      constexpr std::uint64_t kFull = Occupancy::kFull;
+      const std::uint64_t of_slots = room == 0 ? kFull : inbox.size() * kFull / room;
+      const std::uint64_t of_bytes =
+          arena ? arena->bytes_in_use() * kFull / arena->arena_bytes() : 0;
+      return Occupancy{static_cast<std::uint32_t>(std::max(of_slots, of_bytes)),
+                       static_cast<std::uint32_t>(taken)};
+    }
     DeliverResult on_message(const InboundMessage& message) override {
       if (!has_room(message.length)) return DeliverResult::kBusy;
       Payload payload{};
@@ -81,6 +98,8 @@ class ReceivingPrograms {
                                         << payload.sender << ", priority " << payload.priority;
       before = payload.number;
       inbox.push_back(payload);
+      ++received_by_sender[payload.sender];
+      if (arena) blocks.emplace_back(arena->allocate(message.length), message.length);
       return DeliverResult::kDelivered;
     }
     void on_outcome(NodeId, std::uint64_t, Outcome) override {}
@@ -92,6 +111,9 @@ class ReceivingPrograms {
 
     std::size_t room = 64;
     std::deque<Payload> inbox;
+    std::optional<host::BlockAllocator> arena;  // empty: only `room` limits the inbox
+    std::deque<std::pair<std::uint32_t, std::uint32_t>> blocks;  // of the inbox: offset, length
+    std::map<std::uint32_t, std::uint64_t> received_by_sender;
     Nanos every{};  // kNever: halted
     Nanos next{};
     std::uint64_t taken = 0;
@@ -119,6 +141,10 @@ class ReceivingPrograms {
       while (program.every != kNever && program.next <= now && !program.inbox.empty()) {
         program.microseconds.push_back(microsecond_of(now) - program.inbox.front().microsecond);
         program.inbox.pop_front();
+        if (program.arena) {
+          program.arena->release(program.blocks.front().first, program.blocks.front().second);
+          program.blocks.pop_front();
+        }
         ++program.taken;
         program.next = std::max(program.next, now - program.every) + program.every;
       }
@@ -284,10 +310,12 @@ struct World {
       std::swap(config.self, config.peer);
       config.features = earlier | (shape.receiver_returns ? kFeatureReturns : 0);
       path.far.make(config, seed + 2 * node + 1);
+      const std::uint32_t bytes = shape.message_bytes_by_node.empty()
+                                      ? shape.message_bytes
+                                      : shape.message_bytes_by_node[node - 1];
       for (std::uint16_t i = 0; i < shape.senders_each; ++i) {
         const auto name = static_cast<std::uint32_t>(senders.size());
-        path.near.senders.push_back(
-            std::make_unique<SendingProgram>(i, name, path.near, shape.message_bytes));
+        path.near.senders.push_back(std::make_unique<SendingProgram>(i, name, path.near, bytes));
         senders.push_back(path.near.senders.back().get());
       }
     }
@@ -316,6 +344,7 @@ struct World {
       exchange(path.near, path.far);
     }
     receivers.run(now);
+    if (send_locally) send_locally();
     for (Path& path : paths) {
       if (path.far.link->has_stalled()) (void)path.far.link->redeliver(now);
       exchange(path.far, path.near);
@@ -356,6 +385,7 @@ struct World {
   ReceivingPrograms receivers;
   std::deque<Path> paths;
   std::vector<SendingProgram*> senders;
+  std::function<void()> send_locally;  // programs of the receiving node, once a step
   std::vector<std::byte> frame;
 };
 

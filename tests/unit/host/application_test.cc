@@ -322,6 +322,24 @@ TEST_F(ByHand, DeliveriesStopWhenSlotsOrArenaAreFullAndGoOnWhenTheyAreReturned) 
   EXPECT_EQ(application_->counts().receive_busy, 1U);
 }
 
+TEST_F(ByHand, AMessageThatIsHeldBackForAnotherSenderAsksForAWakeUpAtTheNextReturn) {
+  node_.bind(0, MessageType{7}, BindMode::kExclusive);
+  const std::string large(4'096, 'x');
+  const auto arrives = [&](std::uint16_t node, std::uint8_t priority) {
+    return node_.arrive(NodeId{node}, MessageType{7}, large, Priority{priority}) ==
+           DeliverResult::kDelivered;
+  };
+  while (arrives(2, 1)) application_->publish();
+  EXPECT_FALSE(arrives(3, 4));
+  give_back(0);
+  give_back(1);
+  node_.poll(Nanos{});
+  EXPECT_TRUE(arrives(2, 1));
+  EXPECT_FALSE(arrives(3, 4)) << "the last block is kept for the urgent sender";
+  EXPECT_TRUE(application_->arm());
+  EXPECT_NE(control().dataplane_asleep.value.load() & kWakeForReturns, 0U);
+}
+
 TEST_F(ByHand, BurstsWithinTheNodeArriveInOrderWithTheirBytesAndShareACompletion) {
   node_.bind(0, MessageType{7}, BindMode::kExclusive);
   const std::string text = "sixteen bytes or a few more, and so on, until it is seventy: here.....";

@@ -182,6 +182,7 @@ class FakeNode final : public Sender {
 
   std::uint32_t poll(Nanos now) {
     std::uint32_t work = 0;
+    delivery_.begin_pass(now);
     delivery_.for_each_endpoint([&](Endpoint& endpoint) { work += endpoint.poll(now, *this); });
     for (auto& [node, flight] : flights_) {
       FakePeer& peer = *states_.at(node);
