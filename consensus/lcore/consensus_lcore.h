@@ -83,6 +83,7 @@ class ConsensusLcore final : public RegistryLcore,
   // the disk; whether the last snapshot found no room.
   const std::string* why_stopped() const { return why_stopped_.load(std::memory_order_acquire); }
   bool wants_room() const { return wants_room_.load(std::memory_order_relaxed); }
+  LostFiles lost_files() const { return channel_.lost_files(); }
   bool snapshot_lacks_room() const { return snapshot_lacks_room_.load(std::memory_order_relaxed); }
   // Entries of streams that it had fetched when it was last whole, and those that are lost.
   std::uint64_t entries_repaired() const {

@@ -178,6 +178,10 @@ void ConsensusThreads::look(Member& member) {
           "WARNING  consensus: the disk has no space for a snapshot; the log grows meanwhile, and "
           "another is tried within a minute",
           "log      a snapshot has found space");
+  compare(member.had_lost_files, member.lcore->lost_files() != LostFiles::kNone,
+          "WARNING  consensus: the log directory or a file in it was deleted, moved or replaced; "
+          "run ringroad cluster backup FILE now, before any restart",
+          "log      its files are in place again");
   const auto count = [&](std::uint64_t& before, std::uint64_t now, const std::string& text) {
     if (now > before) events_.push_back({member.node, text + std::to_string(now - before)});
     before = now;

@@ -63,6 +63,7 @@ class ConsensusThreads {
     std::unique_ptr<raft::durable::WriterThread> writer;
     std::unique_ptr<ConsensusLcore> lcore;
     bool has_stopped = false, wanted_room = false, snapshot_lacked_room = false;
+    bool had_lost_files = false;
     std::uint64_t entries_repaired = 0, entries_lost = 0;
   };
 

@@ -26,6 +26,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "dataplane/base/lost_files.h"
 
 namespace ringroad::raft::durable {
 
@@ -64,6 +65,9 @@ class FileSystem {
   // All files, by name.
   [[nodiscard]] virtual absl::StatusOr<std::vector<std::string>> list() = 0;
   [[nodiscard]] virtual absl::StatusOr<std::uint64_t> free_bytes() = 0;
+  // Checks that the next start would find the folder, and the log's files that were opened or
+  // renamed here. Writes to an open file succeed even after it is deleted, so they do not show it.
+  [[nodiscard]] virtual LostFiles find_lost() { return LostFiles::kNone; }
 };
 
 // The whole of a small file; kOutOfRange when it is larger than `bytes_max`.

@@ -170,6 +170,8 @@ inline constexpr std::uint32_t kByzantineVersion = 2;
 inline constexpr char kSegmentPrefix[] = "segment-";
 inline constexpr char kSnapshotPrefix[] = "snapshot-";
 inline constexpr char kIdentityName[] = "identity";
+inline constexpr char kFoundingName[] = "founding";
+inline constexpr char kSigningKeyName[] = "signing-key";
 inline constexpr char kPartSuffix[] = ".part";
 
 constexpr std::uint64_t padded(std::uint64_t bytes) {

@@ -91,6 +91,8 @@ class LogChannel {
   // The next one that is done, until the next claim(); nullptr when there is none.
   const LogJob* poll();
   bool wants_room() const { return wants_room_.load(std::memory_order_relaxed); }
+  // The result of the writer's latest check.
+  LostFiles lost_files() const { return lost_files_.load(std::memory_order_relaxed); }
   // Why nothing is written any more; of a channel from which such a job was polled.
   const std::string& why() const { return why_; }
 
@@ -115,6 +117,7 @@ class LogChannel {
   alignas(64) std::atomic<std::uint64_t> submitted_{0};
   alignas(64) std::atomic<std::uint64_t> completed_{0};
   std::atomic<bool> wants_room_{false};
+  std::atomic<LostFiles> lost_files_{LostFiles::kNone};
   std::string why_;  // the writer's, until the failure is completed; constant then
   std::atomic<Waker*> waker_{nullptr};
   Waker* owner_ = nullptr;

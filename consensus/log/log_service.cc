@@ -194,4 +194,8 @@ bool LogService::prepare() { return !has_failed_ && log_->prepare() == PoolStep:
 
 bool LogService::tidy_up() { return !has_failed_ && log_->mark() != Outcome::kFailed && prepare(); }
 
+void LogService::check_files() {
+  channel_->lost_files_.store(files_->find_lost(), std::memory_order_relaxed);
+}
+
 }  // namespace ringroad::raft::durable

@@ -34,6 +34,9 @@ class LogService {
   bool prepare();
   // For idle moments: writes a mark that all is durable, and makes segments ahead.
   bool tidy_up();
+  // Reports lost files on the channel. The log continues without them: the member's memory may hold
+  // the last copy of the data, and a backup needs a running consensus.
+  void check_files();
 
   LogChannel& channel() const { return *channel_; }
 

@@ -1,5 +1,6 @@
 #include "consensus/log/posix_file_system.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -12,6 +13,8 @@
 #include <filesystem>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/log/layout.h"
+#include "dataplane/base/freed.h"
 
 namespace ringroad::raft::durable {
 
@@ -97,7 +100,33 @@ absl::Status lock_for_writing(const FileDescriptor& folder, const std::string& p
                    " names it), or give each node a directory of its own"));
 }
 
+// What is lost with the file of this name. kNone: the log does not need it.
+LostFiles kind_of(const std::string& name) {
+  if (name.ends_with(kPartSuffix)) return LostFiles::kNone;
+  if (name.starts_with(kSegmentPrefix)) return LostFiles::kSegment;
+  if (name.starts_with(kSnapshotPrefix)) return LostFiles::kSnapshot;
+  const bool is_identity =
+      name == kIdentityName || name == kFoundingName || name == kSigningKeyName;
+  return is_identity ? LostFiles::kIdentity : LostFiles::kNone;
+}
+
+// An error that leaves the answer open, such as a missing permission, does not count.
+bool is_lost(int folder, const std::string& path, std::pair<std::uint64_t, std::uint64_t> id) {
+  struct stat status{};
+  if (::fstatat(folder, path.c_str(), &status, 0) != 0) {
+    return errno == ENOENT || errno == ENOTDIR || errno == ESTALE;
+  }
+  return status.st_dev != id.first || status.st_ino != id.second;
+}
+
 }  // namespace
+
+PosixFileSystem::PosixFileSystem(std::string path, FileDescriptor folder)
+    : path_(std::move(path)), folder_(std::move(folder)) {
+  std::error_code error;
+  absolute_path_ = fs::absolute(path_, error);
+  if (error) absolute_path_ = path_;
+}
 
 absl::StatusOr<std::unique_ptr<PosixFileSystem>> PosixFileSystem::create(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) == 0) {
@@ -132,6 +161,7 @@ absl::StatusOr<std::unique_ptr<File>> PosixFileSystem::open(const std::string& n
   const int flags = kFlags[static_cast<std::size_t>(mode)] | O_CLOEXEC;
   FileDescriptor descriptor{::openat(folder_.get(), name.c_str(), flags, 0600)};
   if (!descriptor.valid()) return error_of(errno, absl::StrCat("open ", path));
+  if (mode == OpenMode::kCreate || !watched_.contains(name)) watch(name);
   return std::make_unique<PosixFile>(path, std::move(descriptor));
 }
 
@@ -139,6 +169,8 @@ absl::Status PosixFileSystem::rename(const std::string& from, const std::string&
   if (::renameat(folder_.get(), from.c_str(), folder_.get(), to.c_str()) != 0) {
     return error_of(errno, absl::StrCat("rename ", path_, "/", from, " to ", to));
   }
+  watched_.erase(from);
+  watch(to);
   return absl::OkStatus();
 }
 
@@ -146,6 +178,7 @@ absl::Status PosixFileSystem::remove(const std::string& name) {
   if (::unlinkat(folder_.get(), name.c_str(), 0) != 0) {
     return error_of(errno, absl::StrCat("remove ", path_, "/", name));
   }
+  watched_.erase(name);
   return absl::OkStatus();
 }
 
@@ -154,13 +187,26 @@ absl::Status PosixFileSystem::flush_folder() {
   return absl::OkStatus();
 }
 
+// By the descriptor, like all other calls: the path may lead to another folder by now.
 absl::StatusOr<std::vector<std::string>> PosixFileSystem::list() {
-  std::vector<std::string> names;
-  std::error_code error, gone;
-  for (fs::directory_iterator at(path_, error), end; !error && at != end; at.increment(error)) {
-    if (fs::is_regular_file(at->symlink_status(gone))) names.push_back(at->path().filename());
+  const int descriptor = ::openat(folder_.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const std::unique_ptr<DIR, Freed<::closedir>> entries(descriptor < 0 ? nullptr
+                                                                       : ::fdopendir(descriptor));
+  if (entries == nullptr) {
+    const int error = errno;
+    if (descriptor >= 0) ::close(descriptor);
+    return error_of(error, absl::StrCat("list ", path_));
   }
-  if (error) return error_of(error.value(), absl::StrCat("list ", path_));
+  std::vector<std::string> names;
+  while (true) {
+    errno = 0;
+    const dirent* const entry = ::readdir(entries.get());
+    if (entry == nullptr) break;
+    struct stat status{};
+    if (::fstatat(descriptor, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) continue;
+    if (S_ISREG(status.st_mode)) names.emplace_back(entry->d_name);
+  }
+  if (errno != 0) return error_of(errno, absl::StrCat("list ", path_));
   std::ranges::sort(names);
   return names;
 }
@@ -169,6 +215,35 @@ absl::StatusOr<std::uint64_t> PosixFileSystem::free_bytes() {
   struct statvfs status{};
   if (::fstatvfs(folder_.get(), &status) != 0) return error_of(errno, absl::StrCat("stat ", path_));
   return std::uint64_t{status.f_bavail} * status.f_frsize;
+}
+
+void PosixFileSystem::watch(const std::string& name) {
+  if (kind_of(name) == LostFiles::kNone) return;
+  struct stat status{};
+  if (::fstatat(folder_.get(), name.c_str(), &status, 0) == 0) {
+    watched_[name] = {status.st_dev, status.st_ino};
+  } else {
+    watched_.erase(name);
+  }
+}
+
+LostFiles PosixFileSystem::find_lost() {
+  struct stat folder{};
+  if (::fstat(folder_.get(), &folder) == 0 &&
+      is_lost(AT_FDCWD, absolute_path_, {folder.st_dev, folder.st_ino})) {
+    return LostFiles::kDirectory;
+  }
+  // A snapshot exists once its manifest does, and the names sort by index.
+  std::string_view latest;
+  for (const auto& [name, id] : watched_) {
+    if (name.ends_with(".manifest")) latest = std::string_view(name).substr(0, name.rfind('.'));
+  }
+  for (const auto& [name, id] : watched_) {
+    const LostFiles kind = kind_of(name);
+    if (kind == LostFiles::kSnapshot && (latest.empty() || !name.starts_with(latest))) continue;
+    if (is_lost(folder_.get(), name, id)) return kind;
+  }
+  return LostFiles::kNone;
 }
 
 }  // namespace ringroad::raft::durable

@@ -1,6 +1,7 @@
 // A folder of the operating system's: pwrite, pread, fdatasync, rename, fsync of the folder.
 #pragma once
 
+#include <map>
 #include <string>
 #include <utility>
 
@@ -24,13 +25,20 @@ class PosixFileSystem : public FileSystem {
   absl::Status flush_folder() override;
   absl::StatusOr<std::vector<std::string>> list() override;
   absl::StatusOr<std::uint64_t> free_bytes() override;
+  // Of the snapshots, only the latest counts. Files of streams do not: their keeper repairs them.
+  LostFiles find_lost() override;
 
  private:
-  PosixFileSystem(std::string path, FileDescriptor folder)
-      : path_(std::move(path)), folder_(std::move(folder)) {}
+  using FileId = std::pair<std::uint64_t, std::uint64_t>;  // device and inode
+
+  PosixFileSystem(std::string path, FileDescriptor folder);
+  void watch(const std::string& name);
 
   std::string path_;
+  std::string absolute_path_;  // a program with an embedded node may change its directory
   FileDescriptor folder_;
+  // The log's files by name. rename() and remove() update it, so compaction loses no file.
+  std::map<std::string, FileId> watched_;
 };
 
 }  // namespace ringroad::raft::durable

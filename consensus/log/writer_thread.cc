@@ -18,6 +18,7 @@ namespace ringroad::raft::durable {
 namespace {
 
 constexpr std::chrono::milliseconds kRoomRetry{100};
+constexpr std::chrono::milliseconds kFileCheckInterval{1000};
 constexpr std::chrono::microseconds kLetIn{50};  // who attaches or detaches takes the lock
 
 std::string refused(const char* what, int error) {
@@ -112,23 +113,21 @@ void WriterThread::sleep() {
     }
   }
   // A wake-up without a reason does no harm: run() looks for jobs again.
-  // NOLINTBEGIN(bugprone-spuriously-wake-up-functions)
-  if (!has_work) {
-    if (wants_room) {
-      bell_.wait_for(lock, kRoomRetry);
-    } else {
-      bell_.wait(lock);
-    }
-  }
-  // NOLINTEND(bugprone-spuriously-wake-up-functions)
+  // NOLINTNEXTLINE(bugprone-spuriously-wake-up-functions)
+  if (!has_work) bell_.wait_for(lock, wants_room ? kRoomRetry : kFileCheckInterval);
   is_asleep_.store(false, std::memory_order_seq_cst);
 }
 
 void WriterThread::run() {
+  std::chrono::steady_clock::time_point next_check;
   while (true) {
     while (is_changing_.load(std::memory_order_seq_cst)) std::this_thread::sleep_for(kLetIn);
     const bool is_last = is_stopping_.load(std::memory_order_seq_cst);
     const auto begun = std::chrono::steady_clock::now();
+    if (begun >= next_check) {
+      check_files();
+      next_check = begun + kFileCheckInterval;
+    }
     if (serve()) {
       bool has_more = prepare();  // under load there is no idle moment for it
       if (has_flushed_ && flush_interval_ > Nanos{}) {
@@ -169,6 +168,11 @@ bool WriterThread::tidy_up() {
   bool any = false;
   for (LogService& node : nodes_) any |= node.tidy_up();
   return any;
+}
+
+void WriterThread::check_files() {
+  const std::lock_guard lock(nodes_mutex_);
+  for (LogService& node : nodes_) node.check_files();
 }
 
 }  // namespace ringroad::raft::durable

@@ -3,7 +3,7 @@
 //
 // Between two looks at the channels it makes segments ahead, a bounded piece at a time; idle, it
 // tidies up and then sleeps until somebody submits. Where there is no room it tries again every
-// 100 ms.
+// 100 ms. Once a second, busy or idle, it checks that the files of each log are still in place.
 #pragma once
 
 #include <atomic>
@@ -46,6 +46,7 @@ class WriterThread final : private Waker {
   bool serve();
   bool prepare();
   bool tidy_up();
+  void check_files();
   void wake() override;
   void sleep();
 

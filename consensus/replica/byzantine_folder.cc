@@ -3,13 +3,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/log/layout.h"
 #include "consensus/log/recovery.h"
 
 namespace ringroad::consensus {
 namespace {
 
-constexpr char kFoundingName[] = "founding";
-constexpr char kKeyName[] = "signing-key";
+using raft::durable::kFoundingName;
+using raft::durable::kSigningKeyName;
 
 absl::Status unreadable(const char* name, const absl::Status& status) {
   return absl::DataLossError(absl::StrCat("its file ", name, ": ", status.message()));
@@ -30,8 +31,8 @@ absl::Status format_byzantine(raft::durable::FileSystem& files,
   const auto found = raft::durable::recover(files);
   if (!found.ok()) return found.status();
   if (found->standing == raft::durable::Standing::kFresh) {
-    for (const auto& [name, text] :
-         {std::pair(kFoundingName, text_of(folder.founding)), std::pair(kKeyName, folder.key)}) {
+    for (const auto& [name, text] : {std::pair(kFoundingName, text_of(folder.founding)),
+                                     std::pair(kSigningKeyName, folder.key)}) {
       absl::Status status = replace_file(files, name, std::as_bytes(std::span(text)));
       if (!status.ok()) return status;
     }
@@ -49,7 +50,7 @@ absl::StatusOr<ByzantineFolder> read_byzantine_folder(raft::durable::FileSystem&
   if (!text.ok()) return text.status();
   auto founding = byzantine::read_founding(*text);
   if (!founding.ok()) return unreadable(kFoundingName, founding.status());
-  auto key = read_text(files, kKeyName);
+  auto key = read_text(files, kSigningKeyName);
   if (!key.ok()) return key.status();
   return ByzantineFolder{*std::move(founding), *std::move(key)};
 }

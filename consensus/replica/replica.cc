@@ -134,6 +134,7 @@ ConsensusCounts Replica::shared_counts(bool is_member) const {
   ConsensusCounts counts = counts_;
   counts.is_stopped = is_stopped();
   counts.wants_room = wants_room();
+  counts.lost_files = channel_.lost_files();
   counts.leader = leader();
   counts.applied_index = machine_->applied().value;
   counts.requests_waiting = requests_.size() - abandoned_.size();

@@ -108,6 +108,15 @@ std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzan
   return texts;
 }
 
+std::string describe(LostFiles lost) {
+  const char* what = "a file of its log";
+  if (lost == LostFiles::kDirectory) what = "its log directory";
+  if (lost == LostFiles::kIdentity) what = "an identity file of its log";
+  if (lost == LostFiles::kSegment) what = "a segment of its log";
+  if (lost == LostFiles::kSnapshot) what = "the latest snapshot of its log";
+  return absl::StrCat(what, " was deleted, moved or replaced");
+}
+
 std::uint32_t ConsensusWatch::count_leader_changes(std::uint64_t total) {
   const std::size_t size = leader_changes_.size();
   const std::uint64_t oldest = leader_changes_[(next_ + size - count_) % size];
@@ -204,6 +213,9 @@ bool is_catching_up(const ConsensusCounts& counts, Nanos uptime) {
 std::string unsynced_reason(const ConsensusCounts& counts) {
   if (!counts.is_here) return "";
   if (counts.is_stopped) return "its consensus has stopped";
+  if (counts.lost_files != LostFiles::kNone) {
+    return absl::StrCat(describe(counts.lost_files), "; fix: ", kLostFilesFix);
+  }
   if (counts.wants_room) return "its disk has no space for the log";
   if (counts.streams.health.is(StreamState::kDiskFull)) return "its disk has no space for streams";
   // One old machine must not make Kubernetes take all members of a restored cluster out of service.

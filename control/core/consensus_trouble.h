@@ -64,6 +64,12 @@ struct TroubleText {
 std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzantine = false);
 // "it lacks 1234 entries of consensus, and has lacked some for 38 s"
 std::string describe_lag(const ConsensusTrouble& trouble);
+// "its log directory was deleted, moved or replaced", without the node's name and the fix.
+std::string describe(LostFiles lost);
+inline constexpr char kLostFilesFix[] =
+    "stop the writers and run ringroad cluster backup FILE now, before any restart. Then move the "
+    "files back, or replace this member's data; if most members have lost files, restore the "
+    "backup";
 
 class ConsensusWatch {
  public:
@@ -98,8 +104,8 @@ class ConsensusWatch {
 bool is_catching_up(const ConsensusCounts& counts, Nanos uptime);
 
 // A member is in sync if it has a quorum and disk space, agrees with its peers, commits its writes,
-// has caught up, and its streams are whole. A node may stop while all other members are. Returns
-// why this one is not; empty if it is, or has no consensus.
+// has caught up, and its files and streams are whole. A node may stop while all other members are.
+// Returns why this one is not; empty if it is, or has no consensus.
 std::string unsynced_reason(const ConsensusCounts& counts);
 
 }  // namespace ringroad::control

@@ -23,6 +23,7 @@ NodeId better_leader(const NodeTable& table, std::uint64_t preferred, Nanos now)
                           now - node.link_since >= kLeaderLinkUp && node.is_fresh(now);
     if (!is_there || node.record.summary->consensus != ConsensusPart::kFollower) continue;
     if ((node.record.summary->problems & kUnfitToLead) != 0 || node.record.agreement) continue;
+    if (node.record.lost_files != LostFiles::kNone) continue;
     const int links = std::popcount(node.record.summary->links_up);
     if (links <= most) continue;
     most = links;

@@ -34,6 +34,7 @@ void for_each_member(auto& record, auto&& take) {
   take(Field::kHistory, record.history);
   take(Field::kAgreement, record.agreement);
   take(Field::kIssuer, record.issuer);
+  take(Field::kLostFiles, record.lost_files);
   take(Field::kSettings, record.settings);
   take(Field::kClock, record.clock_seconds);
   take(Field::kSilentPaths, record.silent_paths);
@@ -146,6 +147,12 @@ template <typename C, Coded<History> H>
 void code(C& c, H& history) {
   c.number(history.id);
   code_flag(c, history.is_byzantine);
+}
+
+// Any value is accepted, since a later release may know more of them.
+template <typename C, Coded<LostFiles> L>
+void code(C& c, L& lost) {
+  code_enum(c, lost, 256);
 }
 
 // Any stop cause is accepted, since a later release may know more of them.

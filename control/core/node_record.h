@@ -48,6 +48,7 @@ enum class Field : std::uint8_t {
   kIssuer,
   kClock,
   kSilentPaths,
+  kLostFiles,
 };
 
 struct MemberEndpoint {
@@ -115,6 +116,7 @@ struct NodeRecord {
   std::uint8_t issuer = 0;
   std::uint32_t clock_seconds = 0;  // its time of day, since 1970
   std::uint64_t silent_paths = 0;   // peers to which one of two paths is silent; node_bit()
+  LostFiles lost_files{};           // of its log directory
 
   bool can_issue() const { return issuer >= 2; }
 };

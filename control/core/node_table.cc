@@ -82,7 +82,8 @@ NodeState NodeTable::state_of(const NodeEntry& entry, Nanos now) const {
   }
   if (!entry.is_fresh(now)) return NodeState::kUnknown;
   const NodeRecord& record = entry.record;
-  return has_trouble(*record.summary) || record.streams.states != 0 || record.agreement
+  return has_trouble(*record.summary) || record.streams.states != 0 || record.agreement ||
+                 record.lost_files != LostFiles::kNone
              ? NodeState::kDegraded
              : NodeState::kUp;
 }

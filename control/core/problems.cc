@@ -128,6 +128,7 @@ class Finder : ProblemFinder {
     find_disagreements();
     const bool is_explained = std::ranges::any_of(
         problems_, [](const Problem& problem) { return problem.severity == kWrong; });
+    lost_files(self, local_.lost_files);
     if (local_.consensus_stopped) {
       consensus_stopped(self, local_.stop_cause);
     } else if (local_.consensus_wants_room) {
@@ -312,6 +313,7 @@ class Finder : ProblemFinder {
     if ((summary.problems & kProblemPortSilent) != 0)
       port_warning(node.node, "one of its ports sends packets and receives none");
     find_link_problems_of(node, table_, local_, now_, problems_);
+    lost_files(node.node, node.record.lost_files);
     if (summary.consensus == ConsensusPart::kStopped) {
       const auto& agreement = node.record.agreement;
       consensus_stopped(node.node, agreement ? agreement->stop_cause : StopCause::kDisk);
@@ -387,6 +389,14 @@ class Finder : ProblemFinder {
     add(kWrong, kNode, node, kNoNode,
         absl::StrCat("its consensus has stopped: ", describe_stop(cause, node)),
         {at_node("raft status", node), at_node("doctor", node)});
+  }
+
+  void lost_files(NodeId node, LostFiles lost) {
+    if (lost == LostFiles::kNone) return;
+    add(kWrong, kNode, node, kNoNode,
+        absl::StrCat(describe(lost), ", so a restart may lose its data; fix: ", kLostFilesFix),
+        {"ringroad cluster backup --help", at_node("raft status", node)})
+        .name = "files_lost";
   }
 
   void no_room(NodeId node) {

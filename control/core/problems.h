@@ -118,6 +118,7 @@ struct LocalFacts {
   std::uint32_t buffers = 0, buffers_free = 0;
   bool consensus_stopped = false, consensus_wants_room = false;
   StopCause stop_cause = StopCause::kDisk;
+  LostFiles lost_files{};
   bool awaits_history = false;
   std::vector<Disagreement> disagreements;
   int leaderless_looks = 0;  // in a row, a second apart, at which nobody led

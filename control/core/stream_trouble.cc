@@ -4,6 +4,22 @@
 #include "control/core/partition.h"
 
 namespace ringroad::control {
+namespace {
+
+// Above the reserve, a disk counts as full only if a write has found no room.
+std::string disk_full_text(std::uint64_t free_bytes) {
+  const std::string front = absl::StrCat("disk full: it has ", free_bytes >> 20, " MiB free, ");
+  if (free_bytes >= StreamHealth::kReserveBytes) {
+    return front +
+           "but cannot write its streams, so all publishers are refused; fix: free some "
+           "inodes (df -i), or raise the disk quota or the limit of open files";
+  }
+  return absl::StrCat(
+      front, "and below ", StreamHealth::kReserveBytes >> 20,
+      " all publishers are refused; fix: free some space, or let streams keep less");
+}
+
+}  // namespace
 
 std::vector<StreamProblem> describe(const StreamHealth& health) {
   using absl::StrCat;
@@ -19,13 +35,7 @@ std::vector<StreamProblem> describe(const StreamHealth& health) {
                    .next = "cluster losses"});
   }
   if (health.is(StreamState::kDiskFull)) {
-    all.push_back(
-        {.text =
-             StrCat("disk full: it has ", health.free_bytes >> 20, " MiB free, and below ",
-                    StreamHealth::kReserveBytes >> 20,
-                    " all publishers are refused; fix: free some space, or let streams keep less"),
-         .is_grave = true,
-         .next = "doctor"});
+    all.push_back({.text = disk_full_text(health.free_bytes), .is_grave = true, .next = "doctor"});
   }
   if (health.is(StreamState::kLimitReached)) {
     all.push_back({.text = "limit reached: the cluster takes no further stream or named follower; "

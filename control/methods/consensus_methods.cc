@@ -129,6 +129,7 @@ Json status_json(const ConsensusReport& s) {
               {"leases_still_seconds", nullptr},
               {"flush_seconds", nullptr},
               {"disk_slow", nullptr},
+              {"files_lost", nullptr},
               {"streams",
                {{"states", nullptr},
                 {"unchecked_entries", nullptr},
@@ -223,6 +224,7 @@ void add_trouble(const ConsensusCounts& counts, const ConsensusTrouble& trouble,
   result["leases_still_seconds"] = seconds_of(trouble.clock_still_for);
   result["flush_seconds"] = seconds_of(trouble.flush_time);
   result["disk_slow"] = (trouble.problems & kProblemDiskSlow) != 0;
+  result["files_lost"] = counts.lost_files != LostFiles::kNone;
   result["streams"] = streams_json(table.find(table.self())->record.streams);
   result["change_waits_seconds"] = seconds_of(trouble.change_waits_for);
   for (Json& member : result["members"]) {
@@ -461,6 +463,12 @@ std::string refuses_to_lead(const NodeTable& table, const Json& params) {
 // A drain comes before a stop, and another member may still need this one's entries.
 std::string refuses_to_drain(const NodeTable& table, const Json& params) {
   if (params.value("force", false)) return "";
+  for (const NodeEntry& node : table.nodes()) {
+    if (!node.is_fresh(monotonic_now()) || node.record.lost_files == LostFiles::kNone) continue;
+    return absl::StrCat("nothing is changed: on node ", node.node.value, ", ",
+                        describe(node.record.lost_files),
+                        "; fix: run ringroad cluster backup FILE now, then insist with --force");
+  }
   if (const auto away = table.find(table.self())->record.streams.keepers_away;
       std::popcount(away) > 1) {
     return absl::StrCat("nothing is changed: ", describe_nodes(away),

@@ -167,6 +167,7 @@ void add_problems(const MetricsSnapshot& snapshot, FamilyList& families) {
     families.add((snapshot.problems & problem) != 0, {{"problem", name}});
   }
   families.add(snapshot.has_silent_path, {{"problem", "path_silent"}});
+  families.add(snapshot.has_lost_files, {{"problem", "files_lost"}});
   for (std::size_t i = 0; i < kDisagreementNames.size(); ++i) {
     families.add((snapshot.disagreements >> i & 1) != 0, {{"problem", kDisagreementNames[i]}});
   }

@@ -34,6 +34,7 @@ struct MetricsSnapshot {
   std::uint16_t problems = 0;         // as the node's summary tells them to the others
   std::uint16_t disagreements = 0;    // that concern this node; bit n: DisagreementKind n
   bool has_silent_path = false;
+  bool has_lost_files = false;
   bool has_report = false;
   NodeReport report;
   host::ApplicationsReport applications;

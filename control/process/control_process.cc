@@ -327,6 +327,7 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   const NodeEntry* self = state_.table().find(config.local_node.node_id);
   out.problems = state_.is_live() && self->record.summary ? self->record.summary->problems : 0;
   out.has_silent_path = !state_.silent_paths().empty();
+  out.has_lost_files = self->record.lost_files != LostFiles::kNone;
   out.disagreements = 0;
   for (const Disagreement& found : state_.disagreements()) {
     if (!has_node(found.concerned(), out.node)) continue;

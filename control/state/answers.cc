@@ -637,6 +637,7 @@ std::vector<std::string> warnings(const NodeModel& state) {
   std::vector<std::string> texts;
   if (!state.is_live()) return texts;
   const ConsensusCounts& consensus = state.report().consensus;
+  if (consensus.lost_files != LostFiles::kNone) texts.push_back(describe(consensus.lost_files));
   for (const TroubleText& told : describe(state.trouble(), consensus.byzantine.is_on)) {
     if (told.problem != kProblemBehind) texts.push_back(told.text);
   }

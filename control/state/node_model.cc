@@ -400,6 +400,7 @@ void NodeModel::update_own_record(Nanos now) {
   own.record.history = {.id = consensus.agreement.history,
                         .is_byzantine = consensus.byzantine.is_on};
   own.record.agreement = agreement_to_report(consensus);
+  own.record.lost_files = is_live() ? consensus.lost_files : LostFiles::kNone;
 }
 
 ConsensusTrouble NodeModel::trouble() const {
@@ -504,6 +505,7 @@ LocalFacts NodeModel::local_facts() const {
   facts.buffers_free = report_->buffers_free;
   facts.consensus_stopped = report_->consensus.is_here && report_->consensus.is_stopped;
   facts.consensus_wants_room = report_->consensus.is_here && report_->consensus.wants_room;
+  facts.lost_files = report_->consensus.lost_files;
   facts.stop_cause = report_->consensus.agreement.stop_cause;
   facts.awaits_history = report_->consensus.agreement.awaits_history;
   facts.disagreements = disagreements();

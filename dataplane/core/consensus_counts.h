@@ -9,6 +9,7 @@
 
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/ids.h"
+#include "dataplane/base/lost_files.h"
 #include "dataplane/base/table_use.h"
 #include "dataplane/core/stream_counts.h"
 
@@ -66,6 +67,7 @@ struct ConsensusCounts {
   Nanos flush_time;                  // of the log, a moving average
   bool is_disk_slow = false;         // flushes take so long that another node should lead
   bool checks_streams = false;       // it may lack entries of streams that it has to keep
+  LostFiles lost_files{};            // of its log directory
   Nanos change_waits_for;            // the oldest change of members that was asked for here
   // Of the replicated state.
   Room keys, key_bytes, leases, sessions, program_log_bytes;

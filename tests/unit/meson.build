@@ -73,7 +73,7 @@ unit_programs = {
         'quorum', 'raft_membership', 'raft_reads', 'raft_rules', 'raft_slow_machine',
         'raft_snapshots', 'raft_terms', 'raft_timers', 'tracker', 'zones']],
       'byzantine': ['byzantine', ['founding', 'p256', 'simplex', 'skip', 'values']],
-      'consensus_log': ['log', ['bit_flip', 'log_writer', 'power_loss', 'recovery',
+      'consensus_log': ['log', ['bit_flip', 'log_writer', 'lost_files', 'power_loss', 'recovery',
         'snapshot_store', 'writer_thread']],
       'scenarios': ['scenarios', ['comparison', 'datadriven']],
       'forward': ['forward', ['forward', 'message_splitter']],

@@ -1,7 +1,7 @@
 """Decides when a node may stop: when all other members of consensus are in sync.
 
-A member is in sync if it has a quorum, has caught up, and its streams are whole. This file reads
-that from `raft status`, which the nodes of earlier releases also answer. /syncz also fails on a low
+A member is in sync if it has a quorum, has caught up, and its files and streams are whole. This
+file reads that from `raft status`, which earlier releases also answer. /syncz also fails on a low
 disk, stalled commits and nodes that disagree; obstacle() reads those from `cluster status`.
 """
 import typing
@@ -16,6 +16,8 @@ Json = dict[str, typing.Any]
 AskStatus = typing.Callable[[int], tuple[int, Json]]
 # These come from the data, so they are no reason to stop a deployment or a restart.
 TABLE_PROBLEMS = ("table_nearly_full", "table_full")
+# Such a member must not stop either: its memory may hold the last copy of the data.
+FILES_LOST = "has lost files of its log: run ringroad cluster backup FILE before any restart"
 
 
 def obstacle(status: Json) -> str:
@@ -46,6 +48,8 @@ def await_turn(ask: AskStatus, nodes: typing.Sequence[int], pending: list[int],
     def find_next() -> int:
         nonlocal reasons
         reasons = unsynced(ask, nodes)
+        if FILES_LOST in reasons.values():
+            return 0
         return next((node for node in pending if reasons.keys() <= {node}), 0)
 
     def describe() -> str:
@@ -81,6 +85,8 @@ def reason_of(status: Json, commit: int) -> str:
         return "does not answer"
     if status.get("stopped"):
         return "has stopped its consensus"
+    if status.get("files_lost"):
+        return FILES_LOST
     if status.get("wants_room"):
         return "has no space for its log"
     if status["leader_id"] is None:

@@ -105,6 +105,11 @@ ALERTS = (
     Alert("RingroadDiskFull", "dist_raft_wants_room == 1", "0s",
           "The disk of the consensus log is full, and this node waits.",
           "df of /consensus/directory", "free some space; the node goes on by itself", "page"),
+    Alert("RingroadFilesLost", 'dist_problem{problem="files_lost"} == 1', "0s",
+          "Log files of a running member were deleted, moved or replaced; a restart may lose data.",
+          "ringroad cluster status",
+          "run ringroad cluster backup before any restart, then replace that member's data",
+          "page"),
     Alert("RingroadMemberBehind", 'dist_problem{problem="behind"} == 1', "0s",
           "A member of consensus lacks entries and does not catch up; it is no help when another "
           "one fails.",

@@ -3,6 +3,7 @@
 
 import glob
 import os
+import shutil
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -65,6 +66,42 @@ def test_a_member_needs_a_quorum_and_whole_streams_but_not_all_links(scene):
     cluster.expect(1, "it has no quorum")
     cluster.start(2, 3)
     cluster.expect(1, IN_SYNC)
+
+
+def test_members_without_their_files_say_so_and_still_make_a_backup(scene):
+    cluster = Probed(scene)
+    cluster.ask(1, "registry", "put", "color", "vermilion")
+    with agent(scene, 1) as me:
+        me.topic("news", keep="1 MiB", timeout=60).publish("a headline", timeout=60)
+    harness.wait(lambda: len(glob.glob(scene.path("log-*/stream-*"))) == 3, 60, "three copies")
+
+    def lost_at(node):
+        problems = cluster.json(node, "cluster", "status", code=None)["problems"]
+        return [one["text"].split(":")[0] for one in problems if one.get("name") == "files_lost"]
+
+    os.rename(scene.path("log-3"), scene.path("aside"))
+    cluster.expect(3, "its log directory was deleted, moved or replaced")
+    harness.wait(lambda: lost_at(1) == ["node 3"], 60, "node 1 to hear of it")
+    assert "cluster backup" in cluster.ask(1, "node", "drain", 1, code=1).text()
+    cluster.expect_unsynced({3: sync.FILES_LOST})
+    assert "cluster backup" in sync.obstacle(cluster.json(3, "cluster", "status", code=5))
+    os.rename(scene.path("aside"), scene.path("log-3"))
+    cluster.expect(3, IN_SYNC)
+
+    for node in (1, 2):
+        shutil.rmtree(scene.path(f"log-{node}"))
+    for segment in glob.glob(scene.path("log-3/segment-*")):
+        os.remove(segment)
+    harness.wait(lambda: len(lost_at(1)) == 3, 60, "all members to report it")
+    cluster.expect(3, "a segment of its log was deleted")
+    address = cluster.json(1, "node", "show", code=None)["metrics_listen"]
+    harness.wait(lambda: 'problem="files_lost"} 1' in sockets.http_get(address, "/metrics"), 60,
+                 "the metric")
+    assert "log directory was" in " ".join(cluster.ask(1, "doctor", code=5).text().split())
+    cluster.ask(1, "cluster", "backup", scene.path("backup"))
+    with open(scene.path("backup"), "rb") as file:
+        saved = file.read()
+    assert b"vermilion" in saved and b"a headline" in saved
 
 
 def test_a_learner_is_in_sync_but_not_as_a_voter(scene):

@@ -48,6 +48,7 @@ def test_no_node_stops_while_another_member_is_not_in_sync(_):
                            ({"applied_index": 7}, "node 3 lacks 4993 entries"),
                            ({"applied_index": 4999, "behind_seconds": 2}, "node 3 lacks 1 "),
                            ({"stopped": "disk"}, "node 3 has stopped"),
+                           ({"files_lost": True}, "node 3 has lost files"),
                            ({"wants_room": True}, "node 3 has no space"),
                            ({"learners": [3, 9]}, "node 9 is a member")):
         stopped, refusal = roll((0, IN_SYNC | change))
@@ -55,6 +56,18 @@ def test_no_node_stops_while_another_member_is_not_in_sync(_):
     for code in (sync.NO_CONSENSUS, 6, 124):
         assert "node 3 does not answer" in roll((code, {}))[1]
     assert roll((6, {}), is_forced=True) == (4, "")
+
+
+def test_a_member_that_has_lost_files_does_not_stop_either(_):
+    def ask(node):
+        return 0, IN_SYNC | {"files_lost": node == 3}
+
+    try:
+        sync.await_turn(ask, [1, 2, 3], [3], 0)
+    except Failed as failed:
+        assert "cluster backup" in str(failed), failed
+    else:
+        raise AssertionError("node 3 may stop")
 
 
 def test_only_problems_that_a_restart_does_not_end_stop_it(_):

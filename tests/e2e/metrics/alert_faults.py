@@ -52,6 +52,7 @@ FAULTS = {
     "RingroadSettingsDiffer": [  # none during a rolling change
         ('dist_problem{node="1",problem="settings_differ"}', "1x16 0x24", ON)],
     "RingroadDiskFull": [('dist_raft_wants_room{node="1"}', OFF, ON)],
+    "RingroadFilesLost": [('dist_problem{node="1",problem="files_lost"}', OFF, ON)],
     "RingroadMemberBehind": [('dist_problem{node="1",problem="behind"}', OFF, ON)],
     "RingroadLeasesStill": [('dist_problem{node="1",problem="leases_still"}', OFF, ON)],
     "RingroadMemberChangeWaits": [('dist_problem{node="1",problem="change_waits"}', OFF, ON)],

@@ -224,6 +224,9 @@ def has_cut_its_log(cluster, node):
 def test_a_damaged_snapshot_and_stuck_disks_fire_their_alerts(scene):
     scene.environment["LD_PRELOAD"] = scene.program("tests/e2e/consensus/libbad_disk.so")
     cluster = Watched(scene)
+    with cluster.fault("the log directory of a member is moved", "RingroadFilesLost"):
+        os.rename(scene.path("log-3"), scene.path("aside"))
+    os.rename(scene.path("aside"), scene.path("log-3"))
     cluster.dataplanes[3].kill()
     cluster.dataplanes[3].finish()
     writes = scene.generator("consensus", "--node", cluster.configs[1], "--duration", "10m",

@@ -314,6 +314,8 @@ TEST(InSync, NeedsAQuorumTheLogAndWholeStreams) {
   EXPECT_EQ(reason_with(&ConsensusCounts::entries_behind, kInSyncEntriesMax + 1), behind);
   EXPECT_EQ(reason_with(&ConsensusCounts::arriving_bytes_total, 1u), behind);
   EXPECT_EQ(reason_with(&ConsensusCounts::checks_streams, true), "its streams are not whole yet");
+  EXPECT_TRUE(reason_with(&ConsensusCounts::lost_files, LostFiles::kSegment)
+                  .starts_with("a segment of its log was deleted"));
 
   StreamCounts full;
   full.health.set(StreamState::kDiskFull);
@@ -329,6 +331,16 @@ TEST(InSync, NeedsAQuorumTheLogAndWholeStreams) {
            {{.streams_differ_from = 4}, "its data differs from that of node 3"},
            {{.lasting_leaders = 6}, "the cluster has two leaders: nodes 2 and 3"}}) {
     EXPECT_EQ(reason_with(&ConsensusCounts::agreement, agreement), reason);
+  }
+}
+
+TEST(StreamTrouble, AFullDiskAboveTheReserveLacksSomethingOtherThanSpace) {
+  for (const std::uint64_t free_mib : {0U, 127U, 128U, 419U}) {
+    StreamHealth health{.free_bytes = free_mib << 20};
+    health.set(StreamState::kDiskFull);
+    const std::string text = describe(health).at(0).text;
+    EXPECT_EQ(text.find("below 128") != std::string::npos, free_mib < 128) << text;
+    EXPECT_EQ(text.find("inodes") != std::string::npos, free_mib >= 128) << text;
   }
 }
 

@@ -44,6 +44,31 @@ class Problems : public testing::Test {
 
 TEST_F(Problems, AreNoneWhenAllIsWell) { EXPECT_TRUE(find().empty()); }
 
+TEST_F(Problems, AdviseABackupWhenAnyMemberHasLostFiles) {
+  for (const auto& [lost, what] : {std::pair{LostFiles::kDirectory, "its log directory"},
+                                   {LostFiles::kIdentity, "an identity file of its log"},
+                                   {LostFiles::kSegment, "a segment of its log"},
+                                   {LostFiles::kSnapshot, "the latest snapshot of its log"},
+                                   {LostFiles{200}, "a file of its log"}}) {
+    const std::string text =
+        std::string(what) +
+        " was deleted, moved or replaced, so a restart may lose its data; fix: " + kLostFilesFix;
+    facts_.lost_files = lost;
+    EXPECT_EQ(only().text, "node 1: " + text);
+    facts_.lost_files = LostFiles::kNone;
+    NodeRecord sent;
+    sent.lost_files = lost;
+    table_.at(kTwo).record.lost_files =
+        decode_record(kTwo, encode(sent)).value_or(NodeRecord{}).lost_files;
+    const Problem found = only();
+    EXPECT_EQ(found.text, "node 2: " + text);
+    EXPECT_EQ(found.severity, ProblemSeverity::kWrong);
+    EXPECT_STREQ(found.name, "files_lost");
+    EXPECT_EQ(table_.at(kTwo).state, NodeState::kDegraded);
+    table_.at(kTwo).record.lost_files = LostFiles::kNone;
+  }
+}
+
 TEST_F(Problems, NameASilentPathOnce) {
   facts_.silent_paths = {{.index = 1, .peers = bits({kTwo, kThree}), .silence = seconds(38)}};
   table_.at(kTwo).record.silent_paths = table_.at(kThree).record.silent_paths = bits({kOne});

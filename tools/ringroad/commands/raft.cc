@@ -155,6 +155,10 @@ std::string draw_status(const json& answer, const Look& look) {
                                 count_of(answer, "node_id")));
   }
   text += trouble_text(answer, fact);
+  if (flag_of(answer, "files_lost")) {
+    text += fact("files",
+                 "deleted, moved or replaced; before any restart: ringroad cluster backup FILE");
+  }
   if (flag_of(answer, "wants_room")) {
     text += fact("disk", "no space for another segment of the log: it waits until there is");
   }
@@ -223,6 +227,7 @@ std::string draw_status(const json& answer, const Look& look) {
 ExitCode judge(const json& answer) {
   const bool is_well = child_of(answer, "leader_id").is_number() &&
                        child_of(answer, "stopped").is_null() && !flag_of(answer, "wants_room") &&
+                       !flag_of(answer, "files_lost") &&
                        list_of(child_of(answer, "byzantine"), "accused").empty();
   return is_well ? ExitCode::kOk : ExitCode::kUnhealthy;
 }
