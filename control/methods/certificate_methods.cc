@@ -275,7 +275,7 @@ absl::StatusOr<std::vector<std::string>> begin_revocation(const MethodParts& par
                                                       node.value, " --revoke"));
   }
   if (can_revoke(config, node)) return revoke_as_issuer(config, node);
-  const Certificate certificate = certificate_of(config, node);
+  const Certificate certificate = certificate_to_revoke(config, node);
   const auto issuers = Issuers::read(config.security.tls_directory);
   if (issuers.ok() && !issuers->empty()) {
     std::vector<std::string> marks = issuers->marks_to_revoke(node, certificate.get());
@@ -343,9 +343,13 @@ asio::awaitable<RpcResult> revoke(MethodParts& parts, Json params, std::shared_p
   while (nodes_linked_to(parts, node) != 0 && monotonic_now() < begun + timeout * 3) {
     co_await wait_for(timer, kPause);
   }
+  const std::string& directory = parts.state.config().security.tls_directory;
+  const auto lists = read_lists(directory);
+  if (!lists.ok()) co_return RpcError::of(lists.status());
   Json result = {{"schema_version", 1},
                  {"node_id", node.value},
-                 {"still_linked", ids_of(nodes_linked_to(parts, node))}};
+                 {"still_linked", ids_of(nodes_linked_to(parts, node))},
+                 {"other_roots", other_roots(directory, *lists, *numbers)}};
   co_return result;
 }
 

@@ -324,7 +324,10 @@ absl::StatusOr<std::vector<std::string>> AuthorityFolder::entries_to_revoke(Node
   if (absl::IsNotFound(numbers.status())) numbers = std::vector<std::string>{};
   if (!numbers.ok() || shown == nullptr) return numbers;
   const auto number = number_of(shown);
-  if (!number.ok()) return number.status();
+  if (!number.ok()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        number.status().message(), "; fix: ", kOtherRootsFix, ", and repeat this command"));
+  }
   if (std::ranges::count(*numbers, *number) == 0) numbers->push_back(*number);
   return numbers;
 }

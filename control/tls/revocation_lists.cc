@@ -1,6 +1,7 @@
 #include "control/tls/revocation_lists.h"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <tuple>
 
@@ -73,6 +74,12 @@ absl::Status keep_link(const std::string& directory) {
   return error ? absl::ErrnoToStatus(error.value(), kept) : absl::OkStatus();
 }
 
+std::string describe_root(const X509* root) {
+  std::array<char, 256> name{};
+  X509_NAME_oneline(X509_get_subject_name(root), name.data(), static_cast<int>(name.size()));
+  return std::string(name.data()) + ", valid until " + time_text(X509_get0_notAfter(root));
+}
+
 }  // namespace
 
 bool has_signed_list(X509* authority, X509_CRL* list) {
@@ -136,6 +143,44 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
   if (status.ok()) status = replace_files({{directory + "/crl.pem", text, 0644}});
   if (!status.ok()) return status;
   return true;
+}
+
+std::vector<std::string> other_roots(const std::string& directory, const RevocationLists& lists,
+                                     const std::vector<std::string>& numbers) {
+  const std::vector<Certificate> authorities = authorities_in(directory, "node");
+  std::vector<X509*> covered;  // the signers of these lists, and the authorities above them
+  for (const RevocationList& list : lists) {
+    const auto has = [&](const std::string& number) { return is_listed(list.get(), number); };
+    if (std::ranges::none_of(numbers, has)) continue;
+    if (X509* const signer = signer_of(list.get(), authorities)) covered.push_back(signer);
+  }
+  if (covered.empty()) return {};
+  const auto is_covered = [&](X509* one) { return std::ranges::count(covered, one) != 0; };
+  for (std::size_t i = 0; i < covered.size(); ++i) {
+    for (const Certificate& one : authorities) {
+      if (is_covered(one.get())) continue;
+      if (X509_cmp(one.get(), covered[i]) == 0 || has_signed(one.get(), covered[i])) {
+        covered.push_back(one.get());
+      }
+    }
+  }
+  std::vector<std::string> roots;
+  for (const Certificate& one : authorities) {
+    if (is_covered(one.get()) || seconds_until(X509_get0_notAfter(one.get())) < 0) continue;
+    const auto is_above = [&](const Certificate& other) {
+      return has_signed(other.get(), one.get());
+    };
+    if (is_above(one) || std::ranges::none_of(authorities, is_above)) {
+      roots.push_back(describe_root(one.get()));
+    }
+  }
+  return roots;
+}
+
+absl::Status trusts_other_root(const std::string& who, const std::string& root) {
+  return absl::FailedPreconditionError(
+      who + " also trusts another CA (" + root +
+      "), so a certificate that the revoked node has from it still works; fix: " + kOtherRootsFix);
 }
 
 std::vector<std::byte> encode_lists(const RevocationLists& lists,

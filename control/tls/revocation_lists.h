@@ -36,6 +36,17 @@ void drop_foreign_lists(RevocationLists& lists, const std::string& directory,
 // removed once others have its revocations. Returns whether the file has changed.
 absl::StatusOr<bool> install_lists(const std::string& directory, const RevocationLists& lists);
 
+// The roots that the directory's node trusts besides those whose `lists` revoke one of `numbers`,
+// each as "NAME, valid until DATE". A revocation does not cover what they have signed. Empty also
+// if none of these lists is from an authority of that node.
+std::vector<std::string> other_roots(const std::string& directory, const RevocationLists& lists,
+                                     const std::vector<std::string>& numbers);
+// The error of a revocation that is incomplete because `who` trusts such a root.
+absl::Status trusts_other_root(const std::string& who, const std::string& root);
+inline constexpr char kOtherRootsFix[] =
+    "finish replacing the CA, so that ca.pem has only the new one on all nodes (manual: "
+    "machines.md, Replace the authority)";
+
 // In DER, one after the other: the lists, then the issuers. Equal sets give equal bytes.
 std::vector<std::byte> encode_lists(const RevocationLists& lists,
                                     std::span<const Certificate> issuers = {});

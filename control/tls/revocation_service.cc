@@ -1,5 +1,6 @@
 #include "control/tls/revocation_service.h"
 
+#include <algorithm>
 #include <memory>
 
 #include "control/core/summary.h"
@@ -18,6 +19,25 @@ absl::StatusOr<AuthorityFolder> authority_of(const NodeConfig& config) {
   return AuthorityFolder::open_for_node(config.security.tls_issuer, config.security.tls_directory);
 }
 
+PeerCertificate shown_by(const NodeConfig& config, NodeId peer) {
+  auto peers =
+      read_peer_certificates(peer_certificates_file(config.host.socket), config.cluster_name);
+  return std::move(peers[peer]);
+}
+
+// Whether no authority in ca.pem has signed any certificate of the peer's chain.
+bool is_of_former_authority(const PeerCertificate& peer, const std::string& directory) {
+  const auto trusted = read_certificates(directory + "/ca.pem");
+  if (!trusted.ok() || peer.own == nullptr) return false;
+  std::vector<X509*> chain = {peer.own.get()};
+  for (int i = 0; i < sk_X509_num(peer.others.get()); ++i) {
+    chain.push_back(sk_X509_value(peer.others.get(), i));
+  }
+  return std::ranges::none_of(*trusted, [&](const Certificate& authority) {
+    return std::ranges::any_of(chain, [&](X509* one) { return has_signed(authority.get(), one); });
+  });
+}
+
 }  // namespace
 
 bool can_revoke(const NodeConfig& config, NodeId node) {
@@ -30,15 +50,20 @@ Certificate certificate_of(const NodeConfig& config, NodeId node) {
     auto own = read_certificates(config.security.tls_directory + "/node.pem");
     return own.ok() ? std::move(own->front()) : nullptr;
   }
-  auto peers =
-      read_peer_certificates(peer_certificates_file(config.host.socket), config.cluster_name);
-  return std::move(peers[node].own);
+  return shown_by(config, node).own;
+}
+
+Certificate certificate_to_revoke(const NodeConfig& config, NodeId node) {
+  const bool is_void =
+      node != config.local_node.node_id &&
+      is_of_former_authority(shown_by(config, node), config.security.tls_directory);
+  return is_void ? nullptr : certificate_of(config, node);
 }
 
 absl::StatusOr<std::vector<std::string>> revoke_as_issuer(const NodeConfig& config, NodeId node) {
   const auto authority = authority_of(config);
   if (!authority.ok()) return authority.status();
-  return authority->revoke_node(node, certificate_of(config, node).get());
+  return authority->revoke_node(node, certificate_to_revoke(config, node).get());
 }
 
 void RevocationService::set_config(const NodeConfig& config) { config_ = config; }

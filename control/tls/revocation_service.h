@@ -23,6 +23,8 @@ namespace ringroad::control {
 // The certificate that `node` has shown to the node with this configuration, which may be `node`
 // itself. Null: it is not known.
 Certificate certificate_of(const NodeConfig& config, NodeId node);
+// Likewise, but null also for a peer's certificate from a CA that ca.pem no longer has.
+Certificate certificate_to_revoke(const NodeConfig& config, NodeId node);
 // Whether the node with this configuration has an authority that can revoke `node`.
 bool can_revoke(const NodeConfig& config, NodeId node);
 // For such a node. See AuthorityFolder::revoke_node().

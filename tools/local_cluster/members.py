@@ -204,14 +204,18 @@ def revoke_self(deployment: Deployment) -> None:
     say(f"revoke   the certificates of node {node}")
     timeout = min(deployment.patience / 4, 60)
     try:
-        linked = sockets.ask_control(deployment.control_socket_of(node), "certificate.revoke",
-                                     3 * timeout + 5, node_id=node,
-                                     timeout_seconds=timeout)["still_linked"]
+        answer = sockets.ask_control(deployment.control_socket_of(node), "certificate.revoke",
+                                     3 * timeout + 5, node_id=node, timeout_seconds=timeout)
+        linked = answer["still_linked"]
     except (OSError, ValueError, KeyError):
         warn(f"the certificates of node {node} are not revoked, so a copy of this machine's key "
              "keeps its access: no node with the cluster's authority has confirmed it",
              f"on a machine that can issue certificates: ringroad cluster remove {node} --revoke")
         return
+    if roots := answer.get("other_roots"):
+        warn(f"the cluster also trusts another CA ({roots[0]}), so a certificate that node {node} "
+             "has from it still works",
+             "finish replacing the CA, so that ca.pem has only the new one on all nodes")
     if linked:
         warn(f"these nodes still accept the certificate of node {node}: "
              + ", ".join(map(str, linked)),

@@ -449,6 +449,10 @@ def test_certificates_are_renewed_and_revoked_in_their_folders(scene):
     cli.run("cert", "create", "--nodes", "1", scene.path("other"))
     foreign = scene.path("other/node-1/node.pem")
     assert "not signed by" in cli.run("cert", "revoke", "--ca", authority, foreign, code=2).err[0]
+    with open(os.path.join(folder, "node-2/ca.pem"), "a", encoding="ascii") as trusted:
+        trusted.write(content("../other/ca/ca.pem"))
+    said = cli.run("cert", "revoke", "--ca", authority, "--node", "1", code=1).text()
+    assert "node-2/ca.pem also trusts another CA" in " ".join(said.split()), said
 
 
 def test_an_intermediate_signs_until_the_authority_above_it_revokes_it(scene):

@@ -5,7 +5,9 @@ ready to be taken down, and how what is refused is said, by the CLI and by the C
 import concurrent.futures
 import contextlib
 import ctypes
+import json
 import os
+import pathlib
 import signal
 import sys
 
@@ -14,7 +16,7 @@ sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "cli"), HERE]
 import fake_control as interface  # noqa: E402  pylint: disable=wrong-import-position
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from consensus_test import Cluster  # noqa: E402  pylint: disable=wrong-import-position
-from harness import wait  # noqa: E402  pylint: disable=wrong-import-position
+from harness import programs, wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import sockets  # noqa: E402  pylint: disable=wrong-import-position
 
 BAD_REQUEST, NOT_VOTER = 10, -14
@@ -229,6 +231,37 @@ def test_many_watches_through_control_outlive_a_dataplane_that_is_halted_and_kil
             assert [event["value"] for event in watch.result()["events"]] == ["blue"]
     cluster.ask(1, "registry", "put", "color", "red")
     wait(lambda: cluster.status(2)["sessions"] == 0, 30, "control to close its session")
+
+
+def test_a_revocation_fails_until_the_former_ca_is_no_longer_trusted(scene: harness.Scene) -> None:
+    cluster = Cluster(scene, is_sealed=True)
+    cluster.ask(1, "cluster", "transfer-leader", 1)
+    made = scene.run(*programs.make_certificates(scene.build, scene.path("new"), 3, "ringroad"))
+    assert made.code == 0, made.tail()
+    old, new = (pathlib.Path(scene.path(f"{one}/ca/ca.pem")).read_bytes() for one in ("tls", "new"))
+    trusted = pathlib.Path(scene.path("tls/node-1/ca.pem"))
+
+    def restart_with(roots: bytes, issuer: str) -> None:
+        cluster.controls[1].kill()
+        cluster.controls[1].finish()
+        trusted.write_bytes(roots)
+        file = pathlib.Path(cluster.configs[1])
+        config = json.loads(file.read_text(encoding="utf-8"))
+        config["security"]["tls"]["issuer"] = scene.path(issuer)
+        file.write_text(json.dumps(config), encoding="utf-8")
+        cluster.start_controls(1)
+
+    def revoke(code: int) -> str:
+        done = cluster.ask(1, "cluster", "remove", 3, "--revoke", "--timeout", 40, code=code)
+        return " ".join(done.text().split())
+
+    restart_with(old + new, "new/ca")  # node 3 still shows a certificate of the old CA
+    assert "fix: finish replacing the CA" in revoke(1)
+    restart_with(old + new, "tls/ca")
+    said = revoke(1)
+    assert "also trusts another CA" in said and "its certificates are revoked" not in said, said
+    restart_with(old, "tls/ca")
+    assert "its certificates are revoked" in revoke(0)
 
 
 if __name__ == "__main__":

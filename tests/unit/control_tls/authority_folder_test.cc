@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "control/tls/credentials.h"
+#include "dataplane/system/file.h"
 #include "tests/temporary_directory.h"
 
 namespace ringroad::control {
@@ -69,6 +70,33 @@ TEST_F(Folder, KnowsNoCertificateOfAnAuthorityWithItsName) {
   const auto foreign = issue_certificate(*other, node_uri("demo", NodeId{1}));
   ASSERT_TRUE(foreign.ok());
   EXPECT_FALSE(open().number_of(foreign->certificate.get()).ok());
+}
+
+TEST_F(Folder, NamesTheOtherRootsThatANodeTrusts) {
+  const Identity own = issue(NodeId{1});
+  const auto numbers = open().revoke_node(NodeId{1}, own.certificate.get());
+  const auto lists = read_lists(path_);
+  ASSERT_TRUE(numbers.ok() && lists.ok());
+  const auto roots_with = [&](const std::string& trusted) {
+    EXPECT_TRUE(replace_files({{directory_ / "ca.pem", trusted, 0644}}).ok());
+    return other_roots(directory_.path(), *lists, *numbers).size();
+  };
+  const std::string root = open().authority_pem();
+  EXPECT_EQ(roots_with(root + root), 0U);
+  std::string others;
+  for (std::size_t count = 1; count <= 3; ++count) {
+    others += pem_of(make_authority("demo")->certificate.get());
+    EXPECT_EQ(roots_with(others + root), count);
+    EXPECT_EQ(roots_with(root + others), count);
+  }
+  EXPECT_EQ(roots_with(others), 0U) << "a node of another cluster";
+}
+
+TEST_F(Folder, GivesAFixForACertificateOfTheFormerAuthority) {
+  issue(NodeId{1});
+  const auto former = issue_certificate(*make_authority("demo"), node_uri("demo", NodeId{1}));
+  EXPECT_THAT(open().revoke_node(NodeId{1}, former->certificate.get()).status().message(),
+              HasSubstr("; fix: finish replacing the CA"));
 }
 
 TEST_F(Folder, IsNotOpenedWithAKeyThatOthersCanRead) {

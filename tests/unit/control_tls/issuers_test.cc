@@ -9,6 +9,7 @@
 
 #include "control/tls/joining.h"
 #include "control/tls/renewal.h"
+#include "dataplane/system/file.h"
 #include "tests/temporary_directory.h"
 #include "tests/unit/control_tls/identity_files.h"
 
@@ -269,6 +270,20 @@ TEST_F(VoterIssuers, ATokenReadmitsAnExpiredMemberButNoRevokedOrForeignOne) {
   EXPECT_THAT(fault(expired, foreign.key.get()), HasSubstr("another key"));
   EXPECT_EQ(fault(expired, expired.key.get()), "3");
   EXPECT_THAT(fault(expired, expired.key.get()), HasSubstr("is used already"));
+}
+
+TEST_F(VoterIssuers, OtherIssuersAreNoOtherRoots) {
+  for (int node = 2; node <= 4; ++node) {
+    admit(node - 1, node);
+    promote(node - 1, node);
+  }
+  const auto marks = authority(4).revoke_node(id(2), certificate(2).get());
+  ASSERT_TRUE(marks.ok()) << marks.status();
+  EXPECT_THAT(other_roots(own(4), *read_lists(folder(4)), *marks), ::testing::IsEmpty());
+  const auto former = make_first_issuer(test::kCluster, id(1));
+  test::write_private(own(4) + "/ca.pem", *read_text_file(own(4) + "/ca.pem", kPemBytesMax) +
+                                              pem_of(former->certificate.get()));
+  EXPECT_EQ(other_roots(own(4), *read_lists(folder(4)), *marks).size(), 1U);
 }
 
 }  // namespace

@@ -227,6 +227,29 @@ absl::StatusOr<ExitCode> renew(Session& session, const Given& given) {
 
 // ---- revoke ----
 
+// RINGROAD_NODE says whom to ask, and nothing is asked here.
+bool names_node(const Session& session) {
+  return !session.settings.node.empty() && session.settings.node_source == "--node";
+}
+
+// Fails if a node's directory next to the CA's, or in tls/ there, also trusts another root.
+absl::Status check_roots(const std::filesystem::path& folder,
+                         const std::vector<std::string>& numbers) {
+  const auto lists = control::read_lists(folder.string());
+  if (!lists.ok()) return lists.status();
+  for (const std::filesystem::path& place : {folder.parent_path(), folder.parent_path() / "tls"}) {
+    for (const std::string& name : names_in(place.string())) {
+      const std::string directory = (place / name).string();
+      std::error_code error;
+      if (!std::filesystem::exists(directory + "/node.pem", error)) continue;
+      const auto roots = control::other_roots(directory, *lists, numbers);
+      if (roots.empty()) continue;
+      return control::trusts_other_root(printable(directory + "/ca.pem"), printable(roots.front()));
+    }
+  }
+  return absl::OkStatus();
+}
+
 // The serial numbers of the named certificates: one in a file, and all that a node has.
 absl::StatusOr<std::vector<std::string>> named_numbers(const AuthorityFolder& authority,
                                                        const Session& session, const Given& given) {
@@ -238,8 +261,7 @@ absl::StatusOr<std::vector<std::string>> named_numbers(const AuthorityFolder& au
     if (!number.ok()) return number.status();
     numbers.push_back(*std::move(number));
   }
-  // RINGROAD_NODE says whom to ask, and nothing is asked here.
-  if (session.settings.node.empty() || session.settings.node_source != "--node") return numbers;
+  if (!names_node(session)) return numbers;
   const auto node = node_id_of("--node", session.settings.node);
   if (!node.ok()) return node.status();
   if (authority.is_issuer()) {
@@ -285,7 +307,16 @@ absl::StatusOr<ExitCode> revoke(Session& session, const Given& given) {
                                  : "next: copy crl.pem to every node, and to people who ask nodes "
                                    "from elsewhere: links to a "
                                    "revoked node end in 15 seconds\n";
-  return session.print({{"schema_version", 1}, {"revoked", *numbers}, {"files", written}}, text);
+  if (names_node(session)) {
+    text +=
+        "check: no node may have an earlier CA in its ca.pem; what that one has signed for this "
+        "node is not revoked\n";
+  }
+  session.print({{"schema_version", 1}, {"revoked", *numbers}, {"files", written}}, text);
+  const absl::Status status =
+      names_node(session) ? check_roots(folder, *numbers) : absl::OkStatus();
+  if (!status.ok()) return status;
+  return ExitCode::kOk;
 }
 
 }  // namespace
@@ -333,7 +364,7 @@ std::vector<Command> authority_commands() {
        .run = with_fips<renew>},
       {.path = "cert revoke",
        .summary = "Revokes certificates: nodes no longer accept them.",
-       .details = "With --node N, revokes all certificates of node N. The revocation list, "
+       .details = "With --node N, revokes all that this CA signed for node N. The revocation list, "
                   "crl.pem, is written to the CA directory and to the node and user directories "
                   "next to it. Earlier entries and other CAs' lists in that file are kept. If no "
                   "certificate is given, only the list's date is updated.",

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "control/core/consensus_trouble.h"
+#include "control/tls/revocation_lists.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
@@ -298,8 +299,14 @@ absl::StatusOr<ExitCode> remove_member(Session& session, const Given& given) {
         cat("node ", node, " is removed, but keeps its access: ", message_of(revoked.status())));
   }
   const json& linked = list_of(*revoked, "still_linked");
-  answer->update({{"revoked", true}, {"still_linked", linked}});
-  session.print(*answer, removed + "its certificates are revoked\n");
+  const json& roots = list_of(*revoked, "other_roots");
+  answer->update({{"revoked", true}, {"still_linked", linked}, {"other_roots", roots}});
+  session.print(*answer, removed + (roots.empty() ? "its certificates are revoked\n"
+                                                  : "its certificates from one CA are revoked\n"));
+  if (!roots.empty())
+    return control::trusts_other_root(
+        "the node that answers",
+        printable(roots.front().is_string() ? roots.front().get<std::string>() : ""));
   if (linked.empty()) return ExitCode::kOk;
   return absl::FailedPreconditionError(
       cat("these nodes still have a link to node ", node, ": ", ids_text(linked),
