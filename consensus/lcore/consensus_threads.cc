@@ -174,11 +174,13 @@ void ConsensusThreads::look(Member& member) {
       "WARNING  consensus: the disk has no space for more of the log; this node leads nobody and "
       "stores nothing until there is",
       "log      there is space again");
-  compare(member.snapshot_lacked_room, member.lcore->snapshot_lacks_room(),
+  const bool has_lost_files = member.lcore->lost_files() != LostFiles::kNone;
+  compare(member.snapshot_lacked_room,
+          member.lcore->snapshot_lacks_room() && (member.snapshot_lacked_room || !has_lost_files),
           "WARNING  consensus: the disk has no space for a snapshot; the log grows meanwhile, and "
           "another is tried within a minute",
           "log      a snapshot has found space");
-  compare(member.had_lost_files, member.lcore->lost_files() != LostFiles::kNone,
+  compare(member.had_lost_files, has_lost_files,
           "WARNING  consensus: the log directory or a file in it was deleted, moved or replaced; "
           "run ringroad cluster backup FILE now, before any restart",
           "log      its files are in place again");

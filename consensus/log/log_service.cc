@@ -10,6 +10,11 @@ namespace ringroad::raft::durable {
 namespace {
 // Two are kept, and followers may still receive older ones. A reader takes a MiB.
 constexpr std::size_t kSendingMax = 4;
+
+// A flush found no room, or the folder was deleted. The log still has the snapshot's entries.
+bool ends_only_snapshot(const absl::Status& status) {
+  return absl::IsAborted(status) || absl::IsNotFound(status);
+}
 }  // namespace
 
 bool LogService::serve() {
@@ -112,7 +117,7 @@ Outcome LogService::write_pieces(LogJob& job) {
       status = snapshot_->append(piece.bytes);
     }
     if (absl::IsResourceExhausted(status)) return Outcome::kNoRoom;
-    if (absl::IsAborted(status) && job.may_give_up) return give_up(job);
+    if (ends_only_snapshot(status) && job.may_give_up) return give_up(job);
     if (!status.ok()) {
       stop(std::string{status.message()});
       return Outcome::kFailed;
@@ -127,7 +132,7 @@ Outcome LogService::write_pieces(LogJob& job) {
   for (const Sending& sending : sending_) being_sent.push_back(sending.reader->snapshot().last());
   const absl::Status status = snapshot_->finish(*job.snapshot, being_sent);
   if (absl::IsResourceExhausted(status)) return Outcome::kNoRoom;
-  if (absl::IsAborted(status) && job.may_give_up) return give_up(job);
+  if (ends_only_snapshot(status) && job.may_give_up) return give_up(job);
   snapshot_.reset();
   close_unused();
   if (status.ok()) return Outcome::kOk;

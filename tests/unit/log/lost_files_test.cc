@@ -47,6 +47,7 @@ struct RealLog {
     job->snapshot->size_bytes = bytes.size();
     job->pieces.push_back(
         {.id = job->snapshot->last(), .is_first = true, .is_last = true, .bytes = bytes});
+    job->may_give_up = true;
     job->release = Index{last - 1};
     channel.submit();
     EXPECT_TRUE(service->serve());
@@ -120,6 +121,14 @@ TEST(LostFiles, TheLogContinuesInAFolderThatWasMovedOrReplaced) {
   std::filesystem::remove_all(node.path);
   EXPECT_EQ(node.lost(), LostFiles::kDirectory);
   EXPECT_TRUE(node.files->list().ok()) << "a backup lists the files of streams";
+}
+
+TEST(LostFiles, ADeletedFolderCostsSnapshotsButDoesNotStopTheLog) {
+  RealLog node;
+  std::filesystem::remove_all(node.path);
+  for (int round = 0; round < 3; ++round) node.compact();
+  EXPECT_EQ(node.log->flush(), Outcome::kOk);
+  EXPECT_EQ(node.lost(), LostFiles::kDirectory);
 }
 
 }  // namespace
