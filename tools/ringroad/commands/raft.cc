@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "control/core/consensus_trouble.h"
+#include "control/tls/revocation_lists.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
@@ -155,6 +156,10 @@ std::string draw_status(const json& answer, const Look& look) {
                                 count_of(answer, "node_id")));
   }
   text += trouble_text(answer, fact);
+  if (flag_of(answer, "files_lost")) {
+    text += fact("files",
+                 "deleted, moved or replaced; before any restart: ringroad cluster backup FILE");
+  }
   if (flag_of(answer, "wants_room")) {
     text += fact("disk", "no space for another segment of the log: it waits until there is");
   }
@@ -223,6 +228,7 @@ std::string draw_status(const json& answer, const Look& look) {
 ExitCode judge(const json& answer) {
   const bool is_well = child_of(answer, "leader_id").is_number() &&
                        child_of(answer, "stopped").is_null() && !flag_of(answer, "wants_room") &&
+                       !flag_of(answer, "files_lost") &&
                        list_of(child_of(answer, "byzantine"), "accused").empty();
   return is_well ? ExitCode::kOk : ExitCode::kUnhealthy;
 }
@@ -293,8 +299,14 @@ absl::StatusOr<ExitCode> remove_member(Session& session, const Given& given) {
         cat("node ", node, " is removed, but keeps its access: ", message_of(revoked.status())));
   }
   const json& linked = list_of(*revoked, "still_linked");
-  answer->update({{"revoked", true}, {"still_linked", linked}});
-  session.print(*answer, removed + "its certificates are revoked\n");
+  const json& roots = list_of(*revoked, "other_roots");
+  answer->update({{"revoked", true}, {"still_linked", linked}, {"other_roots", roots}});
+  session.print(*answer, removed + (roots.empty() ? "its certificates are revoked\n"
+                                                  : "its certificates from one CA are revoked\n"));
+  if (!roots.empty())
+    return control::trusts_other_root(
+        "the node that answers",
+        printable(roots.front().is_string() ? roots.front().get<std::string>() : ""));
   if (linked.empty()) return ExitCode::kOk;
   return absl::FailedPreconditionError(
       cat("these nodes still have a link to node ", node, ": ", ids_text(linked),
