@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "control/core/problem_finder.h"
-#include "dataplane/core/path_size.h"
 
 namespace ringroad::control {
 namespace {
@@ -264,7 +263,7 @@ class LinkFinder : ProblemFinder {
   }
 
   void is_narrow(NodeId node, const LocalFacts::Link& link) {
-    if (link.path_frame_bytes <= PathSize::kLeastBytes) return may_be_too_narrow(node, link);
+    if (link.has_shortest_frames) return may_be_too_narrow(node, link);
     add(kWarning, kLink, node, link.peer,
         absl::StrFormat("the path to node %d carries frames of %d bytes, where both ends take %d: "
                         "something between them has a smaller MTU",

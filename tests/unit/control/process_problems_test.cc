@@ -262,6 +262,15 @@ TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
   EXPECT_EQ(unready_reason(model), "the port is down");
 }
 
+TEST_F(ProcessTest, DoesNotClaimThatAPathCarriesTheShortestFrames) {
+  report_.links[0].frame_bytes_max = report_.links[0].peer_frame_bytes_max = 1'472;
+  report_.links[0].path_frame_bytes = 1'200;
+  launch_dataplane();
+  const auto problems = [this] { return call("cluster.status")["problems"]; };
+  ASSERT_TRUE(becomes_true([&] { return !problems().empty(); }));
+  EXPECT_TRUE(says(problems()[0], "more than 1200 bytes, and perhaps shorter ones")) << problems();
+}
+
 TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {
   report_.links[0].frame_bytes_max = report_.links[0].peer_frame_bytes_max = 8'972;
   report_.links[0].path_frame_bytes = 1'472;
