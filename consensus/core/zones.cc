@@ -17,7 +17,7 @@ NodeSet Raft::zones_lost_in(NodeSet voters) const {
   for (const NodeId id : voters) {
     const Zone zone = config_.zones[id.value];
     const bool is_heard = id == config_.id || now_ - heard_at_[id.value] < timeout_for(id);
-    if (zone == kNoZone || !is_heard) continue;
+    if (zone == kNoZone || zone == kUnknownZone || !is_heard) continue;
     if (heard != kNoZone && zone != heard) return {};
     heard = zone;
   }

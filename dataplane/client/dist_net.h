@@ -38,7 +38,7 @@
  * backlog has completed. All ways to wait return for the end of that pause. A node that is not
  * connected is skipped at once. So is one that has no room for another reason, as in a burst of
  * large messages, except by dist_net_send_within(): until its timeout, that waits for such a node
- * in the same way.
+ * in the same way, unless the reason is DIST_NET_REASON_RECEIVER.
  *
  * Releases. A program runs with the library that it was built with and with all later ones.
  * dist_net_options_t can get more members. All other structs of dist_net.h and dist_registry.h are

@@ -203,10 +203,11 @@ dist_net_error_t TransmitHalf::find_route(const dist_net_outgoing_t& message, Ro
       ++route.units;
       continue;
     }
-    if (refusal.reason == DIST_NET_REASON_QUOTA_MESSAGES ||
-        (route.waits_for_all && refusal.error == DIST_NET_WOULD_BLOCK)) {
+    // Completions show a link's progress, but not that of one program that has stopped reading.
+    const bool is_link_busy =
+        refusal.error == DIST_NET_WOULD_BLOCK && refusal.reason != DIST_NET_REASON_RECEIVER;
+    if (refusal.reason == DIST_NET_REASON_QUOTA_MESSAGES || (route.waits_for_all && is_link_busy))
       at_limit |= left & -left;
-    }
     if (is_first) first = refusal;
     is_first = false;
   }

@@ -45,7 +45,7 @@ class TransmitHalf {
 
   // Copies of the payloads of up to `count` messages, in order. Sets `accepted` of those it took
   // and of the one it refused, if any. Returns how many it took. `waits_for_all`: a broadcast
-  // is refused while a peer that has not stalled lacks room for any reason.
+  // is refused while the link to a peer that has not stalled is at any limit.
   std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count, bool waits_for_all);
   // Building in place. commit() sends the message that was written into the claim, and sets
   // message.accepted.
