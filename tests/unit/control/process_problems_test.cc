@@ -266,9 +266,10 @@ TEST_F(ProcessTest, DoesNotClaimThatAPathCarriesTheShortestFrames) {
   report_.links[0].frame_bytes_max = report_.links[0].peer_frame_bytes_max = 1'472;
   report_.links[0].path_frame_bytes = 1'200;
   launch_dataplane();
-  const auto problems = [this] { return call("cluster.status")["problems"]; };
-  ASSERT_TRUE(becomes_true([&] { return !problems().empty(); }));
-  EXPECT_TRUE(says(problems()[0], "more than 1200 bytes, and perhaps shorter ones")) << problems();
+  const auto link = [this] { return call("link.list", {{"peer_id", 2}})["links"][0]; };
+  ASSERT_TRUE(becomes_true([&] { return !link()["problems"].empty(); }));
+  const Json problem = link()["problems"][0];
+  EXPECT_TRUE(says(problem, "more than 1200 bytes, and perhaps shorter ones")) << problem;
 }
 
 TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {

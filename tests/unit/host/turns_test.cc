@@ -138,8 +138,7 @@ INSTANTIATE_TEST_SUITE_P(Batches, Turns, testing::Values(1U, 16U, kReceiveSlots)
 TEST(TurnsOfAProgramThatKeepsItsMessages, EndAtADeadlineSoThatAllItsRoomIsUsed) {
   SlowProgram program(1);
   Delivery& delivery = program.deliveries[0];
-  const std::span<const std::byte> empty;
-  ASSERT_EQ(delivery.on_message({NodeId{4}, SlowProgram::kType, Priority{4}, 0, {&empty, 1}}),
+  ASSERT_EQ(delivery.on_message({NodeId{4}, SlowProgram::kType, Priority{4}, 0, {}}),
             DeliverResult::kDelivered);
   const SlowProgram::Peer large{.bytes = 65'536, .priority = Priority{1}}, small{.bytes = 64};
   EXPECT_EQ(program.flood(0, large), 15U);
