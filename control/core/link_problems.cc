@@ -252,18 +252,7 @@ class LinkFinder : ProblemFinder {
         {show_link(node, peer), at_node("doctor", peer)});
   }
 
-  // A link assumes that its shortest frames arrive, and does not test them.
-  void may_be_too_narrow(NodeId node, const LocalFacts::Link& link) {
-    add(kWarning, kLink, node, link.peer,
-        absl::StrFormat("the path to node %d loses frames of more than %d bytes, and perhaps "
-                        "shorter ones, which would stall the link; fix: let the network between "
-                        "carry an MTU of at least 1280",
-                        link.peer.value, link.path_frame_bytes),
-        {show_link(node, link.peer), at_node("doctor", node)});
-  }
-
   void is_narrow(NodeId node, const LocalFacts::Link& link) {
-    if (link.has_shortest_frames) return may_be_too_narrow(node, link);
     add(kWarning, kLink, node, link.peer,
         absl::StrFormat("the path to node %d carries frames of %d bytes, where both ends take %d: "
                         "something between them has a smaller MTU",

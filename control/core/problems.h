@@ -105,7 +105,6 @@ struct LocalFacts {
     LossWindow::Counts loss;  // while it is up
     // Set if the path carries shorter frames than both ends take; else 0.
     std::uint32_t path_frame_bytes = 0, frame_bytes_max = 0;
-    bool has_shortest_frames = false;  // the link has fallen back as far as it can
   };
   bool attached = false;
   std::string away_reason;  // why not attached

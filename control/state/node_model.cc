@@ -19,7 +19,6 @@
 #include "control/state/settings.h"
 #include "control/state/zones.h"
 #include "dataplane/config/shared_settings.h"
-#include "dataplane/core/path_size.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::control {
@@ -537,7 +536,6 @@ LocalFacts NodeModel::local_facts() const {
     if (fact.up && rates.narrow_ticks >= kLooksUntilNarrow) {
       fact.path_frame_bytes = link.path_frame_bytes;
       fact.frame_bytes_max = link.frame_bytes_max;
-      fact.has_shortest_frames = link.path_frame_bytes <= PathSize::kLeastBytes;
     }
     for (std::size_t p = 0; p < kPriorities; ++p) {
       if (rates.waiting_ticks[p] < 2 || fact.waiting) continue;

@@ -1,11 +1,11 @@
 // How long the frames may be that the path to a peer carries (RFC 8899). Owned by a link, which
 // sends the probes and tells what became of its frames.
 //
-// A session begins with frames that every path carries. A probe, a frame filled with pings, shows
+// A session begins with frames that nearly every path carries. A probe, a frame of pings, shows
 // whether the longest arrive that both ends take. Where it is lost three times, the ordinary size
 // is tried, and then halving finds the longest that do. Frames that vanish again and again while
 // shorter ones arrive make it begin anew, from less; so do the words of a router, which may be
-// forged and are believed only down to kLeastBytes.
+// forged and are believed only down to kFirstBytes.
 //
 // Invariant: least_bytes() <= frame_bytes() <= what both ends take.
 #pragma once
@@ -22,7 +22,9 @@ namespace ringroad {
 class PathSize {
  public:
   // As RFC 9000, section 14.1: IPv6 asks every path to carry packets of 1,280 bytes.
-  static constexpr std::uint32_t kLeastBytes = 1'200;
+  static constexpr std::uint32_t kFirstBytes = 1'200;
+  // Nested IPv4 tunnels may carry less. This is the payload of a packet of 576 bytes (RFC 791).
+  static constexpr std::uint32_t kLeastBytes = 548;
   static constexpr Nanos kSearchAgain = seconds(60);  // after less was found than both ends take
 
   // A session begins. Both ends take frames of `agreed_bytes`, closed by `trailer_bytes`. Most
@@ -33,7 +35,7 @@ class PathSize {
     agreed_ = agreed_bytes;
     trailer_ = trailer_bytes;
     ordinary_ = ordinary_bytes;
-    bytes_ = least_bytes();
+    bytes_ = first_bytes();
     if (!is_narrow()) bytes_ = agreed_;  // longer by less than a record: no probe tells them apart
   }
 
@@ -88,7 +90,7 @@ class PathSize {
 
   // A router on the way carries none longer than `bytes`, it says. Returns whether that is news.
   [[nodiscard]] bool on_limit(std::uint32_t bytes) {
-    bytes = std::max(bytes, least_bytes());
+    bytes = std::max(bytes, first_bytes());
     if (bytes >= std::max(bytes_, probe_)) return false;
     start_search();
     failed_ = bytes + 1;
@@ -135,7 +137,8 @@ class PathSize {
   // Sends shorter ones, and searches anew.
   void fall() {
     start_search();
-    shorten(bytes_ > ordinary_ ? ordinary_ : least_bytes());
+    const std::uint32_t below_ordinary = bytes_ > first_bytes() ? first_bytes() : least_bytes();
+    shorten(bytes_ > ordinary_ ? ordinary_ : below_ordinary);
   }
 
  private:
@@ -147,6 +150,7 @@ class PathSize {
   static constexpr std::uint32_t kStepBytes = 32;
   static constexpr std::uint32_t kNoLoss = ~std::uint32_t{0};
 
+  std::uint32_t first_bytes() const { return std::min(agreed_, kFirstBytes); }
   // The longest frame of whole records that is no longer than `bytes`.
   std::uint32_t probe_size(std::uint32_t bytes) const {
     constexpr auto kSlot = static_cast<std::uint32_t>(kRecordSlotBytes);

@@ -230,6 +230,23 @@ TEST(Paths, ATunnelThatAppearsIsFilledWithShorterFrames) {
   }
 }
 
+TEST(Paths, NestedTunnelsBelowTheFirstFrameSizeAreFilled) {
+  for (const std::uint32_t hop : {1'172u, 972u, 548u}) {
+    for (const std::uint32_t message_bytes : {64u, 1'000u, 16'384u, 65'536u}) {
+      SCOPED_TRACE(testing::Message() << hop << " " << message_bytes);
+      Route route{milliseconds(40), 20};
+      Transfer transfer(PortKind::kUdp, route);
+      transfer.start(message_bytes);
+      transfer.run(30);
+      route.faults.frame_bytes_max = hop;
+      transfer.reroute(route);
+      transfer.wire.run(seconds(10));
+      EXPECT_GE(transfer.measure(40).used, 0.8);
+      EXPECT_EQ(transfer.wire.sent(0).sessions, 1u);
+    }
+  }
+}
+
 TEST(Paths, AMessageThatTakesLongInATunnelEndsNoSession) {
   constexpr std::uint32_t kLongestBytes = 16 << 20;
   LinkConfig link = default_link(PortKind::kUdp);

@@ -262,16 +262,6 @@ TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
   EXPECT_EQ(unready_reason(model), "the port is down");
 }
 
-TEST_F(ProcessTest, DoesNotClaimThatAPathCarriesTheShortestFrames) {
-  report_.links[0].frame_bytes_max = report_.links[0].peer_frame_bytes_max = 1'472;
-  report_.links[0].path_frame_bytes = 1'200;
-  launch_dataplane();
-  const auto link = [this] { return call("link.list", {{"peer_id", 2}})["links"][0]; };
-  ASSERT_TRUE(becomes_true([&] { return !link()["problems"].empty(); }));
-  const Json problem = link()["problems"][0];
-  EXPECT_TRUE(says(problem, "more than 1200 bytes, and perhaps shorter ones")) << problem;
-}
-
 TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {
   report_.links[0].frame_bytes_max = report_.links[0].peer_frame_bytes_max = 8'972;
   report_.links[0].path_frame_bytes = 1'472;

@@ -32,7 +32,7 @@ int search(PathSize& path, std::uint32_t hop, Nanos now) {
 
 TEST(PathSize, UsesAllThatBothEndsTakeOnceAProbeHasArrived) {
   JumboPath path;
-  EXPECT_EQ(path.frame_bytes(), PathSize::kLeastBytes);
+  EXPECT_EQ(path.frame_bytes(), PathSize::kFirstBytes);
   EXPECT_EQ(search(path, kJumboFrame, kSearchStart), 1);
   EXPECT_EQ(path.frame_bytes(), kJumboFrame);
   EXPECT_FALSE(path.is_narrow());
@@ -41,7 +41,7 @@ TEST(PathSize, UsesAllThatBothEndsTakeOnceAProbeHasArrived) {
 TEST(PathSize, ProbesOrdinaryFramesBeforeTheirUseAndNoneThatEveryPathCarries) {
   PathSize path;
   path.begin(kOrdinaryFrame, kChecksumBytes, kOrdinaryFrame);
-  EXPECT_EQ(path.frame_bytes(), PathSize::kLeastBytes);
+  EXPECT_EQ(path.frame_bytes(), PathSize::kFirstBytes);
   EXPECT_EQ(search(path, kOrdinaryFrame, kSearchStart), 1);
   EXPECT_EQ(path.frame_bytes(), kOrdinaryFrame);
   path.begin(/*agreed_bytes=*/500, kChecksumBytes, kOrdinaryFrame);
@@ -69,7 +69,7 @@ TEST(PathSize, DoesNotTakeAPeerThatWasBusyAtFirstForANarrowPath) {
   EXPECT_EQ(path.frame_bytes(), kJumboFrame);
 }
 
-TEST(PathSize, TriesWhatARouterNamesAndBelievesItDownToTheLeast) {
+TEST(PathSize, TriesWhatARouterNamesAndBelievesItDownToTheFirstSize) {
   JumboPath path;
   EXPECT_GT(path.next_probe(kSearchStart), 4'000u);
   EXPECT_TRUE(path.on_limit(4'000));
@@ -78,7 +78,7 @@ TEST(PathSize, TriesWhatARouterNamesAndBelievesItDownToTheLeast) {
   EXPECT_GT(path.frame_bytes(), 4'000u - kRecordSlotBytes);
   EXPECT_FALSE(path.on_limit(5'000)) << "of a frame that is no longer sent";
   EXPECT_TRUE(path.on_limit(100));
-  EXPECT_EQ(path.frame_bytes(), PathSize::kLeastBytes);
+  EXPECT_EQ(path.frame_bytes(), PathSize::kFirstBytes);
 }
 
 // An ordinary frame is longer than that by less than a record.
@@ -101,7 +101,7 @@ TEST(PathSize, FindsLongerFramesThoughItsOwnAreAlmostOrdinary) {
   EXPECT_GT(path.frame_bytes(), 3'900u);
 }
 
-TEST(PathSize, UsesAllThatBothEndsTakeWhereNoProbeIsLongerThanTheLeast) {
+TEST(PathSize, UsesAllThatBothEndsTakeWhereNoProbeIsLongerThanTheFirstSize) {
   constexpr std::uint32_t kTagBytes = 16;
   PathSize path;
   path.begin(/*agreed_bytes=*/1'210, kTagBytes, kOrdinaryFrame);
@@ -112,12 +112,12 @@ TEST(PathSize, UsesAllThatBothEndsTakeWhereNoProbeIsLongerThanTheLeast) {
 TEST(PathSize, FallsWhenLongFramesVanishAndShorterOnesArrive) {
   JumboPath path;
   search(path, kJumboFrame, kSearchStart);
-  for (const std::uint32_t next : {kOrdinaryFrame, PathSize::kLeastBytes}) {
+  for (const std::uint32_t next : {kOrdinaryFrame, PathSize::kFirstBytes, PathSize::kLeastBytes}) {
     const std::uint32_t bytes = path.frame_bytes();
     for (int i = 0; i < 5; ++i) {
       EXPECT_FALSE(path.has_black_hole());
       path.on_ack();
-      path.on_acked(1'000);
+      path.on_acked(500);
       path.on_lost(bytes);
       path.on_lost(bytes);
     }
@@ -177,6 +177,21 @@ TEST(LinkPath, CarriesAllMessagesOfOrdinaryEndsThroughATunnel) {
   EXPECT_EQ(pair.a->link->statistics().frames_lost, 0u) << "only probes were too long";
 }
 
+TEST(LinkPath, CarriesAllMessagesThroughAHopThatTakesLessThanTheFirstFrames) {
+  for (const std::uint32_t hop : {1'199u, 1'100u, 800u, PathSize::kLeastBytes}) {
+    for (const bool is_there_at_first : {true, false}) {
+      SCOPED_TRACE(testing::Message() << hop << " " << is_there_at_first);
+      LinkPair pair({.frame_bytes_max = kOrdinaryFrame});
+      if (is_there_at_first) pair.hop_frame_bytes = hop;
+      pair.connect();
+      pair.hop_frame_bytes = hop;
+      pair.expect_all_sizes_to_arrive(*pair.a, *pair.b);
+      EXPECT_LE(pair.a->link->path_frame_bytes(), hop);
+      EXPECT_EQ(pair.a->link->statistics().sessions, 1u);
+    }
+  }
+}
+
 TEST(LinkPath, MessagesUnderWayArriveWhenAHopTakesShorterFramesFromNowOn) {
   for (const std::uint32_t hop : {4'000u, kOrdinaryFrame}) {
     SCOPED_TRACE(hop);
@@ -203,7 +218,7 @@ TEST(LinkPath, MessagesUnderWayArriveWhenFramesBecomeShorterTwice) {
   }
   const LinkStatistics& counts = pair.a->link->statistics();
   const auto header = load_record<FrameHeader>(pair.a->poll(pair.now).at(0).data());
-  for (const std::uint32_t hop : {kOrdinaryFrame, PathSize::kLeastBytes}) {
+  for (const std::uint32_t hop : {kOrdinaryFrame, PathSize::kFirstBytes}) {
     pair.hop_frame_bytes = hop;
     pair.exchange();  // what is under way arrives
     pair.exchange();  // and longer frames that leave now do not
@@ -220,7 +235,7 @@ TEST(LinkPath, MessagesUnderWayArriveWhenFramesBecomeShorterTwice) {
 // A hop that takes less than a link ever sends. Messages under way end, and short ones go on.
 TEST(LinkPath, ALinkWhosePartsNeverArriveBeginsAnew) {
   ConnectedPair pair(kJumboLink);
-  pair.hop_frame_bytes = 600;
+  pair.hop_frame_bytes = 400;
   for (int round = 0; round < 5; ++round) {
     for (const std::size_t size : {20'000u, 10u, 1'300u, 1'430u, 5'000u, 8'800u, 65'536u}) {
       ASSERT_EQ(pair.a->send(std::string(size, 'x')), SendResult::kAccepted);

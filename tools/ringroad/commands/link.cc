@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_format.h"
-#include "dataplane/core/path_size.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
@@ -100,10 +99,9 @@ std::string frames_text(const json& link) {
   if (!number_of(link, "frame_bytes_max")) return "-";
   const std::uint64_t path = count_of(link, "path_frame_bytes");
   if (path != 0 && path < count_of(link, "frame_bytes_max")) {
-    return cat("up to ", with_commas(path), " bytes, ",
-               path <= PathSize::kLeastBytes ? "and the path may carry less"
-                                             : "which is what the path carries",
-               "; both ends take ", figure_text(link, "frame_bytes_max"));
+    return cat("up to ", with_commas(path),
+               " bytes, which is what the path carries; both ends take ",
+               figure_text(link, "frame_bytes_max"));
   }
   return cat("up to ", figure_text(link, "frame_bytes_max"), " bytes; node ",
              count_of(link, "peer_id"), " takes up to ", figure_text(link, "peer_frame_bytes_max"));

@@ -6,7 +6,6 @@
 
 #include "absl/strings/match.h"
 #include "dataplane/core/frame.h"
-#include "dataplane/core/path_size.h"
 #include "dataplane/net/stack.h"
 #include "tools/ringroad/doctor/checks.h"
 #include "tools/ringroad/formats/fields.h"
@@ -159,13 +158,6 @@ void check_link_mtu(const Machine& machine, Findings& findings) {
     is_measured = is_measured && path != 0;  // an older node does not tell
     if (path != 0 && path + kRecordSlotBytes <= frame) {
       any = true;
-      // A link assumes that its shortest frames arrive, and does not test them.
-      if (path <= PathSize::kLeastBytes) {
-        findings.warning(cat("the path to node ", peer, " loses frames of more than ", path,
-                             " bytes, and perhaps shorter ones, which would stall the link"),
-                         "let the network between carry an MTU of at least 1280");
-        continue;
-      }
       findings.warning(
           cat("the path to node ", peer, " carries frames of ", path,
               " bytes, where both ends take ", frame, ": the link uses the shorter ones"),

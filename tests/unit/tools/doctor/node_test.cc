@@ -123,14 +123,6 @@ TEST_F(Doctor, NamesTheFramesThatAPathCarries) {
   EXPECT_TRUE(says("MTU", "with node 2, and what is between carries their frames"));
 }
 
-TEST_F(Doctor, DoesNotClaimThatAPathCarriesTheShortestFrames) {
-  examination_.status = status();
-  json one = link(2, 1'472, 1'472);
-  one["path_frame_bytes"] = 1'200;
-  examination_.links = json::object({{"links", json::array({one})}});
-  expect("MTU", kWarning, "more than 1200 bytes, and perhaps shorter ones", "at least 1280");
-}
-
 TEST_F(Doctor, DoesNotCallLinksWellThatAreDown) {
   for (const int up : {0, 1}) {
     json told = status(json::array({problem("port", "its network is cut")}));
