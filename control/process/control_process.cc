@@ -20,6 +20,7 @@
 #include "asio/co_spawn.hpp"
 #include "control/base/rethrow.h"
 #include "control/base/wait_for_call.h"
+#include "control/state/readiness.h"
 #include "control/state/zones.h"
 #include "dataplane/system/clock.h"
 

@@ -54,12 +54,4 @@ nlohmann::json link_list(const NodeModel& state, std::optional<NodeId> peer,
                          const RestartCommands& restart_commands, Nanos now);
 nlohmann::json app_list(const NodeModel& state, const RestartCommands& restart_commands, Nanos now);
 
-// Why the node is not in sync, as consensus_trouble.h defines it. It needs no link to every peer.
-std::string unsynced_reason(const NodeModel& state);
-// Why the node is not ready for messages, or its consensus for the loss of another node. One line;
-// empty when it is.
-std::string unready_reason(const NodeModel& state);
-// What else is not well with its consensus, a line each.
-std::vector<std::string> warnings(const NodeModel& state);
-
 }  // namespace ringroad::control

@@ -2,6 +2,7 @@
 #include <regex>
 #include <set>
 
+#include "control/state/readiness.h"
 #include "process_fixture.h"
 
 namespace ringroad::control::test {
