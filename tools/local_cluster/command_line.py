@@ -140,7 +140,7 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--device": ("init join restart", A_WORD),
     "--driver-arguments": ("init join restart", A_WORD),
     "--gateway": ("init join restart", AN_ADDRESS),
-    "--mtu": ("init join restart", range(1280, 9001)),
+    "--mtu": ("init join restart", range(576, 9001)),
     "--nodes-max": ("init", range(2, 65)),
     "--token-file": ("join", A_WORD),
     "--zone": ("init join restart", A_NAME),

@@ -96,14 +96,14 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
         reasons = [one["text"] for one in link["problems"] if "certificate" in one["text"]]
         return Failed(reasons[0]) if reasons else Failed(
             f"{peer} does not answer on UDP port {LINK_PORT}: the port is blocked", fix)
-    headers = 48 if ":" in address else 28
+    headers, least_mtu = (48, 1280) if ":" in address else (28, 576)
     wanted = min(link["frame_bytes_max"], link["peer_frame_bytes_max"])
     carried = link["path_frame_bytes"] or 0
     if not _is_narrow(link):
         return None
     return Failed(f"the path to {peer} has a smaller MTU than the nodes' {wanted + headers}: "
                   "large packets are lost",
-                  f"raise the network's MTU, or add --mtu {max(carried + headers, 1280)}")
+                  f"raise the network's MTU, or add --mtu {max(carried + headers, least_mtu)}")
 
 
 def await_in_sync(deployment: Deployment) -> None:

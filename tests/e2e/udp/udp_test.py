@@ -200,6 +200,14 @@ def test_frames_shrink_to_the_mtu_that_a_router_reports(scene):
         pair.end()
 
 
+def test_frames_shrink_below_the_first_size_for_nested_tunnels(scene):
+    router, hosts = routed_hosts(scene)
+    router.run("ip link set to2 mtu 1000")
+    pair = Pair(scene, ROUTED, hosts)
+    pair.carries(sizes=["60000"])
+    assert pair.link(1)["path_frame_bytes"] <= 1000 - 28
+
+
 def test_the_interface_may_have_a_smaller_mtu_from_the_start_or_later(scene):
     _, hosts = routed_hosts(scene)
     hosts[1].run("ip link set wire mtu 1450")

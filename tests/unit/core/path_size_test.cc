@@ -178,10 +178,11 @@ TEST(LinkPath, CarriesAllMessagesOfOrdinaryEndsThroughATunnel) {
 }
 
 TEST(LinkPath, CarriesAllMessagesThroughAHopThatTakesLessThanTheFirstFrames) {
-  for (const std::uint32_t hop : {1'199u, 1'100u, 800u, PathSize::kLeastBytes}) {
+  for (const std::uint32_t hop : {1'172u, 1'100u, 800u, PathSize::kLeastBytes}) {
     for (const bool is_there_at_first : {true, false}) {
       SCOPED_TRACE(testing::Message() << hop << " " << is_there_at_first);
-      LinkPair pair({.frame_bytes_max = kOrdinaryFrame});
+      // Network ports keep copies of frames, which the longest messages need here.
+      LinkPair pair({.frame_bytes_max = kOrdinaryFrame, .copied_frames_max = 6'000});
       if (is_there_at_first) pair.hop_frame_bytes = hop;
       pair.connect();
       pair.hop_frame_bytes = hop;
