@@ -33,6 +33,6 @@ planted_deps = [base_dep, absl_status_dep, core_dep, kernels_dep, history_dep, c
   consensus_machine_dep, lz4_dep, isal_dep, threads_dep]
 planted_lib = static_library('planted_consensus', consensus_core_sources, consensus_log_sources,
   consensus_stream_sources, consensus_replica_sources, consensus_world_sources,
-  dependencies: planted_deps, kwargs: planted_options)
+  link_with: needed_right_lib, dependencies: planted_deps, kwargs: planted_options)
 planted_bugs = executable('planted_bugs', 'planted_bugs.cc', link_with: planted_lib,
   dependencies: planted_deps, kwargs: planted_options)
