@@ -148,6 +148,7 @@ class RaftReplica final : public Replica {
   void follow_downtime();
   void report_clock();
   void maybe_report_offset();
+  bool has_waited_for_reports() const;
   void report_for_new_term(bool is_in_term);
   void propose_clock_report(machine::ClockReport purpose, Nanos wall_clock, std::uint64_t detail);
   bool is_back(NodeId node) const;
@@ -328,6 +329,7 @@ class RaftReplica final : public Replica {
     Nanos is_current_until;  // no outage before this is long enough to be counted
     Term round_term;         // the one that it reports for, until that is settled
     Nanos round_began_at;
+    bool is_last_report = false;              // the leader waits for no further ones
     Nanos report_at, offset_at, absences_at;  // the earliest next proposals
   } time_;
 };

@@ -20,6 +20,8 @@ static_assert(kShortGap + kOffsetTolerance + machine::kClockStep <= machine::kDo
 constexpr Nanos kOffsetInterval = milliseconds(500);
 // If the reports so far disagree, a leader waits so long for the other voters.
 constexpr Nanos kReportsTimeout = seconds(2);
+// After a shorter outage, writes matter more than counting it, so a majority's reports are enough.
+constexpr Nanos kBriefOutage = seconds(10);
 // A node's links are down so long after it has announced its restart.
 constexpr Nanos kStopTimeMax = seconds(5);
 
@@ -73,16 +75,24 @@ void RaftReplica::maybe_report_offset() {
   propose_clock_report(ClockReport::kOffset, wall_clock, static_cast<std::uint64_t>(clock.count));
 }
 
+bool RaftReplica::has_waited_for_reports() const {
+  if (now_ - time_.round_began_at >= kReportsTimeout + timeout() * 2) return true;
+  const machine::WallClocks::Round& round = cluster().clocks.round;
+  const raft::NodeSet voters = raft_->tracker().configuration().voters;
+  return time_.is_current_until != Nanos{} && now_ < time_.is_current_until + kBriefOutage &&
+         round.term == raft_->term() && (round.reported & voters).count() > voters.count() / 2;
+}
+
 void RaftReplica::report_for_new_term(bool is_in_term) {
   if (leader_term_ != raft_->term() || !may_propose()) return;
   if (std::exchange(time_.round_term, raft_->term()) != raft_->term())
     time_.round_began_at = time_.report_at = now_;
-  if (now_ < time_.report_at) return;
-  time_.report_at = now_ + timeout();
   const bool leads = leader_ == self();
+  const bool is_last = leads && is_in_term && has_waited_for_reports();
+  const bool was_last = std::exchange(time_.is_last_report, is_last);
+  if (now_ < time_.report_at && is_last == was_last) return;
+  time_.report_at = now_ + timeout();
   const bool knows_voters = is_in_term || (leads && last_change_index_ <= machine_->applied());
-  const bool is_last =
-      leads && is_in_term && now_ - time_.round_began_at >= kReportsTimeout + timeout() * 2;
   propose_clock_report(is_last ? ClockReport::kLastOfTerm : ClockReport::kNewTerm,
                        std::clamp(config_.wall_clock(), Nanos{}, machine::kClockMax - Nanos{1}),
                        knows_voters ? raft_->tracker().configuration().voters.bits() : 0);

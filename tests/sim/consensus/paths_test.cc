@@ -106,6 +106,14 @@ class Cluster {
     const std::uint64_t bytes = std::uint64_t{kWriters} * scenario.load.value_bytes_max / 2;
     return path_.round_trip * 2 + milliseconds(3) + path_.time_of(bytes * (scenario.voters - 1));
   }
+  // Near voters commit without a far one, which a new leader may have to bring up to date first.
+  std::int64_t rounds_of_lag() {
+    const std::uint64_t last = world.node(world.leader()).raft().log().last_index().value;
+    std::uint64_t least = last;
+    for (std::uint16_t id = 1; id <= world.scenario().voters; ++id)
+      least = std::min(least, world.node(NodeId{id}).raft().log().last_index().value);
+    return static_cast<std::int64_t>((last - least) / kWriters);
+  }
   void expect_steady_writes() {
     constexpr std::int64_t kRounds = 12;
     ASSERT_LT(time_of_writes(std::uint64_t{8} * kWriters), seconds(5) + time_of_round() * 40);
@@ -207,7 +215,8 @@ TEST(ConsensusPaths, RandomOnesTakeWritesBeforeAndAfterAChangeAndTheLeadersDeath
     cluster.reroute(second);
     cluster.expect_steady_writes();
     // A link that has been idle finds a new tunnel only when it loses long frames.
-    const int rounds = second.is_tunnel && !first.is_tunnel ? 25 : 10;
+    const std::int64_t rounds =
+        (second.is_tunnel && !first.is_tunnel ? 25 : 10) + cluster.rounds_of_lag();
     EXPECT_LE(cluster.time_to_replace_leader().count,
               (seconds(2) + cluster.time_of_round() * rounds).count);
     cluster.expect_safe();

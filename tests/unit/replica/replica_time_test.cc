@@ -120,6 +120,18 @@ TEST(Downtime, TheElectionAfterAnOutageIsNotCountedTwice) {
   }
 }
 
+// The dead leader's report could decide between the two others, and never comes.
+TEST(Downtime, AFailoverDoesNotWaitForClocksToAgree) {
+  TimedCluster cluster;
+  const std::uint16_t leader = cluster.leader(), other = leader % 3 + 1;
+  cluster.kill(leader);
+  cluster.set_clock_error(other, kHour);
+  cluster.run_for(seconds(1));
+  const Nanos began = cluster.now();
+  EXPECT_TRUE(is_ok(cluster.told(other, machine::put("key", "value"))));
+  EXPECT_LT((cluster.now() - began).count, milliseconds(100).count);
+}
+
 TEST(Downtime, CountsWhileOnlyAMinorityRuns) {
   TimedCluster cluster;
   cluster.kill(2);
