@@ -59,6 +59,21 @@ bool NetworkShape::is_certain() const {
   return std::ranges::count(sides, Reach::kHeard, &NetworkSide::reach) > 0;
 }
 
+std::uint64_t NetworkShape::stranded_without(NodeId node, std::uint64_t voters) const {
+  const std::uint64_t others = voters & ~node_bit(node), reached = others & ~lost();
+  const int majority = std::popcount(others) / 2 + 1;
+  bool can_elect = false;
+  for_each_node(reached, [&](NodeId candidate) {
+    std::uint64_t linked = reached;
+    for (const CutLink& cut : cuts) {
+      if (cut.from == candidate) linked &= ~node_bit(cut.to);
+      if (cut.to == candidate) linked &= ~node_bit(cut.from);
+    }
+    can_elect = can_elect || std::popcount(linked) >= majority;
+  });
+  return can_elect || std::popcount(reached) < majority ? 0 : others;
+}
+
 bool NetworkShape::is_likely() const {
   return has_partition() &&
          (is_certain() || std::popcount(lost()) > 1 || sides.front().quorum == Quorum::kNo);

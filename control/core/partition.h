@@ -68,6 +68,9 @@ struct NetworkShape {
   // It is certain, or more than one node was lost, or this side lacks the quorum. Otherwise one
   // node is probably down.
   bool is_likely() const;
+  // The voters that `node` would leave without a leader: a majority of them is on this side, but
+  // cuts keep each from reaching one. Otherwise 0.
+  std::uint64_t stranded_without(NodeId node, std::uint64_t voters) const;
 };
 
 struct PartitionEvent {

@@ -450,7 +450,8 @@ Result with(RegistryCall& call, const Json& params) {
 }
 
 // A drained node hands leadership over again at once. What nodes tell may be some seconds old.
-std::string refuses_to_lead(const NodeTable& table, const Json& params) {
+std::string refuses_to_lead(const NodeTable& table, const NetworkShape& /*network*/,
+                            const Json& params) {
   const auto id = params.at("node_id").get<std::uint16_t>();
   const NodeEntry* node = table.find(NodeId{id});
   const bool is_drained = node != nullptr && node->is_fresh(monotonic_now()) &&
@@ -460,9 +461,27 @@ std::string refuses_to_lead(const NodeTable& table, const Json& params) {
                       "ringroad node undrain ", id);
 }
 
+// Consensus checks only that the voters answer the present leader, which may be the one that goes.
+std::string why_stranded(const NodeTable& table, const NetworkShape& network, NodeId node) {
+  const std::uint64_t left = network.stranded_without(node, table.voters());
+  if (left == 0 || !has_node(table.voters(), node)) return "";
+  return absl::StrCat("nothing is changed: without node ", node.value, " the voters would be ",
+                      describe_nodes(left),
+                      ", of which none has links to a majority; fix: repair the links that "
+                      "ringroad cluster status names, or insist with --force");
+}
+
+std::string refuses_to_remove(const NodeTable& table, const NetworkShape& network,
+                              const Json& params) {
+  if (params.value("may_lose_quorum", false)) return "";
+  return why_stranded(table, network, NodeId{params.at("node_id").get<std::uint16_t>()});
+}
+
 // A drain comes before a stop, and another member may still need this one's entries.
-std::string refuses_to_drain(const NodeTable& table, const Json& params) {
+std::string refuses_to_drain(const NodeTable& table, const NetworkShape& network,
+                             const Json& params) {
   if (params.value("force", false)) return "";
+  if (std::string why = why_stranded(table, network, table.self()); !why.empty()) return why;
   for (const NodeEntry& node : table.nodes()) {
     if (!node.is_fresh(monotonic_now()) || node.record.lost_files == LostFiles::kNone) continue;
     return absl::StrCat("nothing is changed: on node ", node.node.value, ", ",
@@ -518,7 +537,7 @@ std::vector<Method> consensus_methods() {
       {.name = "consensus.evidence", .ask = evidence},
       {.name = "cluster.add", .ask = add_learner},
       {.name = "cluster.promote", .ask = with<change, kAdd>},
-      {.name = "cluster.remove", .ask = remove_member},
+      {.name = "cluster.remove", .ask = remove_member, .refuses = refuses_to_remove},
       {.name = "cluster.transfer_leader", .ask = transfer, .refuses = refuses_to_lead},
       {.name = "node.drain",
        .ask = with<drain, kDrain>,

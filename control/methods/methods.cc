@@ -42,7 +42,7 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
   }
   if (method.refuses != nullptr) {
     parts.refresh();
-    const std::string reason = method.refuses(parts.state.table(), params);
+    const std::string reason = method.refuses(parts.state.table(), parts.state.network(), params);
     if (!reason.empty()) co_return RpcError::failed(reason);
   }
   RpcResult result =

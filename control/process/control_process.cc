@@ -321,7 +321,7 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   out.lacks_quorum =
       !state_.network().sides.empty() && state_.network().sides.front().quorum == Quorum::kNo;
   out.attached = state_.is_attached();
-  out.unready = unready_reason(state_);
+  out.unready = unready_reason(state_, configuration_.running().cluster_nodes);
   out.ready = out.unready.empty();
   out.unsynced = unsynced_reason(state_);
   out.warnings = warnings(state_);

@@ -60,9 +60,9 @@ std::string unsynced_reason(const NodeModel& state) {
   return "";
 }
 
-std::string unready_reason(const NodeModel& state) {
+std::string unready_reason(const NodeModel& state, std::span<const PeerConfig> required) {
   if (std::string fault = dataplane_fault(state); !fault.empty()) return fault;
-  for (const PeerConfig& peer : state.config().cluster_nodes) {
+  for (const PeerConfig& peer : required) {
     const NodeReport::LinkRow* link = state.find_link(peer.node_id);
     if (link == nullptr || link->state != LinkState::kUp) {
       return absl::StrCat("the link to node ", peer.node_id.value, " is down");

@@ -104,6 +104,19 @@ def test_members_without_their_files_say_so_and_still_make_a_backup(scene):
     assert b"vermilion" in saved and b"a headline" in saved
 
 
+def test_the_only_node_with_links_to_all_is_neither_drained_nor_removed(scene):
+    cluster = Cluster(scene)
+    cluster.ask(1, "cluster", "transfer-leader", 1)
+    cut = scene.run(scene.program(harness.programs.FABRIC), "ctl", "--socket",
+                    scene.path("fabric-control.sock"), "partition", "2<->3")
+    assert cut.code == 0, cut.tail()
+    harness.wait(lambda: cluster.json(1, "cluster", "partitions", code=None)["cuts"], 60, "the cut")
+    for command in (("cluster", "remove", 1), ("node", "drain", 1)):
+        assert "none has links to a majority" in cluster.ask(1, *command, code=1).text()
+    cluster.ask(1, "cluster", "remove", 3)
+    cluster.ask(2, "registry", "put", "color", "blue")
+
+
 def test_a_learner_is_in_sync_but_not_as_a_voter(scene):
     cluster = Probed(scene, count=2, members=1)
     cluster.expect(2, "it has no quorum")

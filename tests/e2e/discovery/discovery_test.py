@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 # pylint: disable=wrong-import-position
 import harness  # noqa: E402
 from harness import Skip, hold_port, programs, wait  # noqa: E402
+from local_cluster.sockets import http_get  # noqa: E402
 
 CLUSTER = "seekers"
 DOMAIN = "seekers.test"
@@ -39,7 +40,7 @@ class Seekers:
             peers, others = self.peers
             self.configs[node] = scene.config(
                 node, peers, cluster={"name": CLUSTER}, discovery=way, security={"tls": tls},
-                metrics={"listen": ""}, control=control, **others)  # fmt: skip
+                metrics={"listen": "127.0.0.1:0"}, control=control, **others)  # fmt: skip
         self.dataplanes = dict(zip(ways, scene.dataplanes(self.configs.values())))
         self.controls = dict(zip(ways, scene.controls(self.configs.values())))
 
@@ -152,6 +153,9 @@ def test_one_address_leads_to_all_and_is_not_needed_again(scene):
     seekers.begun = time.monotonic()
     seekers.start(5)
     seekers.wait_for_links(range(2, 6))
+    wait(lambda: 1 not in seekers.links_of(2), 20, "node 2 to miss node 1")
+    address = seekers.cli(2, "node", "show", "-j").json()["metrics_listen"]
+    assert http_get(address, "/readyz").splitlines()[-1] == "ready", "discovered nodes do not count"
 
 
 def test_a_new_node_joins_by_an_address_and_a_token(scene):

@@ -344,6 +344,17 @@ TEST_F(Detector, ByGossipLosesANodeWhoseControlProcessHasFailed) {
   EXPECT_EQ(shape().lost(), bits({kFour}));
 }
 
+TEST(NetworkShape, KnowsWhichVotersNeedANodeAsTheirBridge) {
+  NetworkShape shape{.sides = {{.nodes = all_nodes(5)}}, .cuts = {{.from = kTwo, .to = kThree}}};
+  EXPECT_EQ(shape.stranded_without(kOne, all_nodes(3)), 0b110u);
+  EXPECT_EQ(shape.stranded_without(kTwo, all_nodes(3)), 0u);
+  EXPECT_EQ(shape.stranded_without(kOne, all_nodes(5)), 0u);
+  shape.sides = {{.nodes = all_nodes(4)}, {.reach = Reach::kSilent, .nodes = node_bit(kFive)}};
+  EXPECT_EQ(shape.stranded_without(kOne, all_nodes(5)), 0u) << "node 4 reaches 2 and 3";
+  EXPECT_EQ(shape.stranded_without(kFour, all_nodes(5) & ~node_bit(kOne)), 0b10110u);
+  EXPECT_EQ(shape.stranded_without(kOne, 0b10011), 0u) << "consensus reports voters that are down";
+}
+
 TEST(DescribeNodes, ListsThem) {
   EXPECT_EQ(describe_nodes(bits({kTwo})), "node 2");
   EXPECT_EQ(describe_nodes(bits({kOne, kThree})), "nodes 1 and 3");

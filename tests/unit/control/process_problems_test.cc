@@ -162,7 +162,7 @@ TEST(NodeModel, IsUnreadyOnlyIfItsOwnProgramsAreAffectedByADisagreement) {
     model.tick(report->time);
     const bool goes_on_alone = agreement.of_other_history != 0 && consensus.leader != kNoNode;
     EXPECT_EQ(unsynced_reason(model).empty(), !agreement.is_broken() || goes_on_alone);
-    return unready_reason(model);
+    return unready_reason(model, {});
   };
   EXPECT_EQ(unready_with({.state_differs_from = 0b100, .state_equals = 0b10}), "");
   EXPECT_EQ(
@@ -199,17 +199,17 @@ TEST(NodeModel, IsUnreadyWhileItsConsensusLacksEntriesAndWarnsOfTheRest) {
     }
   };
   look();
-  EXPECT_EQ(unready_reason(model), "");
+  EXPECT_EQ(unready_reason(model, {}), "");
   EXPECT_TRUE(warnings(model).empty());
   consensus.behind_for = seconds(38);
   consensus.change_waits_for = seconds(5);
   look();
-  EXPECT_EQ(unready_reason(model), "it has lacked entries of consensus for 38 s");
+  EXPECT_EQ(unready_reason(model, {}), "it has lacked entries of consensus for 38 s");
   ASSERT_EQ(warnings(model).size(), 1u);
   EXPECT_TRUE(warnings(model)[0].starts_with("a change of the members of consensus waits for 5 s"));
   consensus.is_stopped = true;
   look();
-  EXPECT_EQ(unready_reason(model), "its consensus has stopped");
+  EXPECT_EQ(unready_reason(model, {}), "its consensus has stopped");
   EXPECT_TRUE(warnings(model).empty());
 }
 
@@ -226,7 +226,7 @@ TEST(NodeModel, StaysReadyWithAFullTableAndMakesItsHolderPrintable) {
   model.on_attached(report->time);
   model.on_reports(*report, host::ApplicationsReport{}, report->time);
   EXPECT_EQ(model.report().consensus.tables[2].holder.data(), std::string(71, 'x'));
-  EXPECT_EQ(unready_reason(model), "");
+  EXPECT_EQ(unready_reason(model, {}), "");
   EXPECT_EQ(unsynced_reason(model), "");
   ASSERT_EQ(warnings(model).size(), 1u);
   EXPECT_NE(warnings(model)[0].find("9 of 9; topic ?[2J?? \xc3\xa9? holds 8;"), std::string::npos);
@@ -254,13 +254,13 @@ TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
   };
   EXPECT_EQ(send_for(3),
             std::vector<std::string>{"port 0 is down for 3 s: messages take the other port"});
-  EXPECT_EQ(unready_reason(model), "");
+  EXPECT_EQ(unready_reason(model, {}), "");
   EXPECT_TRUE(send_for(3).back().starts_with("port 1 has sent 5 packets in 5 s and received none"));
   ++report->ports[1].statistics.packets_received;
   EXPECT_EQ(send_for(9).size(), 1u) << "a memif port that once received has only lost its peers";
   report->ports[1].is_up = false;
   send_for(1);
-  EXPECT_EQ(unready_reason(model), "the port is down");
+  EXPECT_EQ(unready_reason(model, {}), "the port is down");
 }
 
 TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {
