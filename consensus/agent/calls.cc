@@ -6,6 +6,9 @@
 // (kRecall, kRecalled), and sends them there. So a call's data travels again only to an idle
 // server.
 //
+// A server with too many waiting bytes refuses a call (kNotServed with a `part` of 1). If no other
+// server takes it, the caller sends it again after growing pauses.
+//
 // A link may break with notes in flight. Replies are sent again (reliable_sender.h), and the caller
 // puts their parts in order. A call is not: its caller asks whether it has arrived (kAskArrived),
 // and gets kRecalled if it has not. Each sending of a call has a new number, so that a repeated
@@ -20,6 +23,8 @@ namespace ringroad::agent {
 namespace {
 
 constexpr Nanos kCallRoomPause = milliseconds(1);
+// Each try at a full server sends the call's data again.
+constexpr Nanos kSpacePauseMin = milliseconds(50), kSpacePauseMax = seconds(2);
 constexpr std::size_t kUnreadPartsBytesMax = 256 << 20;
 // A server forgets the question when it has answered, or restarts. New servers have not heard it.
 constexpr Nanos kAskInterval = milliseconds(500);
@@ -124,7 +129,10 @@ class Call final : public Source {
     has_arrived_ = true;
     set_queued(note.type == Note::Type::kQueued);
     if (note.type == Note::Type::kQueued || note.type == Note::Type::kDequeued) return;
-    if (note.type == Note::Type::kNotServed) return try_another();
+    if (note.type == Note::Type::kNotServed) {
+      if (note.part != 0) full_.insert(from);
+      return try_another();
+    }
     if (note.type == Note::Type::kRecalled) return send_again();
     if (queued_bytes() + early_bytes_ > kUnreadPartsBytesMax)
       return fail_with("256 MiB of parts were not read");
@@ -210,6 +218,7 @@ class Call final : public Source {
   void send() {
     while (!has_ended()) {
       const auto callee = choose(true);
+      if (!callee && !full_.empty()) return wait_for_space();
       // Its node may be restarting. Otherwise its lease will end.
       const bool may_attach =
           unattached_since_ != kNever && agent().line().now() - unattached_since_ < kAttachTime;
@@ -239,6 +248,22 @@ class Call final : public Source {
       has_lost_link_ |= error == DIST_NET_NOT_CONNECTED;
       tried_.insert(callee->second);
     }
+  }
+
+  // It gives up before the deadline, since a timeout would leave open whether the call has run.
+  void wait_for_space() {
+    Line& line = agent().line();
+    const Nanos left = deadline_ - line.now();
+    if (left < kSpacePauseMin * 2 + line.write_time() * 2) {
+      return end(DIST_AGENT_FULL,
+                 "64 MiB of requests wait at each agent that serves " + name_ +
+                     ", so this call has not run; fix: a longer timeout, fewer calls at once, or "
+                     "more workers");
+    }
+    for (const Address& server : std::exchange(full_, {})) tried_.erase(server);
+    const Nanos jitter = full_pause_ * static_cast<std::int64_t>(line.draw() % 64) / 128;
+    line.later(std::min(full_pause_ - jitter, left / 2), [call = self<Call>()] { call->send(); });
+    full_pause_ = std::min(full_pause_ * 2, kSpacePauseMax);
   }
 
   // A call to an agent by its own name has nowhere else to go.
@@ -294,6 +319,8 @@ class Call final : public Source {
   Nanos unattached_since_ = kNever;  // a callee's node has first reported no receiver
   Callee callee_;
   std::set<Address> tried_;
+  std::set<Address> full_;  // those of `tried_` that had no space
+  Nanos full_pause_ = kSpacePauseMin;
   Address idle_server_;  // for which it was recalled
   std::uint32_t parts_ = 0;
   std::map<std::uint32_t, MessagePointer> early_;  // parts behind a missing one

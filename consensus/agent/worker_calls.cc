@@ -28,7 +28,12 @@ void Worker::on_note(const Address& from, const Note& note) {
   call->call = note.number;
   call->taken_at = line().now();
   call->deadline = call->taken_at + note.time_left;
-  if (queued_bytes() > kWaitingCallsBytesMax) return tell_caller(*call, Note::Type::kNotServed);
+  if (queued_bytes() > kWaitingCallsBytesMax) {
+    return agent().tell(from, {.type = Note::Type::kNotServed,
+                               .number = note.number,
+                               .part = 1,  // it is full. Callers before 0.5.0 ignore this
+                               .name = bytes_in(service_)});
+  }
   if (!agent().open_calls.try_emplace({from, note.number}, OpenCall{call.get(), this}).second)
     return;
   push(std::move(call));

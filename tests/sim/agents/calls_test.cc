@@ -34,6 +34,30 @@ TEST(Calls, GoToAWorkerThatIsFullOfJobs) {
   EXPECT_TRUE(reply->text() == data);
 }
 
+TEST(Calls, WaitForSpaceAtAFullAgentUntilTheirTimeout) {
+  Team team;
+  std::shared_ptr<Source> service;
+  ASSERT_EQ(serve(team.open("full", 2), "work", "q/work", 1, team.soon(), service), DIST_AGENT_OK);
+  const std::string data(kDataBytesMax, 'c');
+  std::vector<Call> calls(4);
+  for (Call& one : calls)
+    ASSERT_EQ(begin_call(*team.boss, "work", bytes_in(data), team.soon(), one), DIST_AGENT_OK);
+  team.run_for(seconds(1));
+  calls.push_back(call(team, *team.boss));
+
+  MessagePointer message;
+  EXPECT_EQ(call(team, *team.boss, "work", seconds(3))->next(team.soon(), message),
+            DIST_AGENT_FULL);
+  EXPECT_NE(std::string_view(last_error()).find("has not run; fix:"), std::string_view::npos);
+
+  for (std::size_t i = 0; i < calls.size(); ++i) {
+    ASSERT_EQ(service->next(team.soon(), message), DIST_AGENT_OK);
+    ASSERT_EQ(service->answer(*message, Note::Type::kReply, {}), DIST_AGENT_OK);
+  }
+  EXPECT_TRUE(team.run_until([&] { return have_replies(calls); }));
+  EXPECT_EQ(service->next(team.now() + seconds(5), message), DIST_AGENT_TIMEOUT);
+}
+
 TEST(Calls, AvoidAnAgentThatRunsALongJob) {
   Team team;
   const auto handler = [](const Message& one) {
