@@ -202,7 +202,8 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
                           "; next: ringroad registry lease list");
     case Limit::kLeaseKeys:
       return absl::StrCat("lease ", lease.value, " has ", limits.lease_keys_max,
-                          " keys, as many as one may have; fix: a second lease");
+                          " keys, as many as one may have; fix: a second lease, or in an agent: "
+                          "follow a pattern, close followers or services, or open another agent");
     case Limit::kKeys:
       return absl::StrCat("the registry has ", registry.keys().map().size(), " keys of at most ",
                           limits.keys_max, ", some of them left to services and agents",
