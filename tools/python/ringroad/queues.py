@@ -42,6 +42,7 @@ class Queues:
 
         Jobs are submitted while the program reads, and at most `window` are open at once. After
         `deadline` seconds it raises TimedOut. The open jobs then stay in the queue.
+        Results wait while a generator blocks. Its exception comes after the earlier jobs' results.
 
         `keys` has an idempotency key for each payload. For `key_window`, any program that maps the
         same keys gets the results of the same jobs, and no job runs again. For longer than an hour,

@@ -5,22 +5,25 @@ import collections
 import contextlib
 import itertools
 import math
+import threading
 import time
 import typing
 
+from ringroad import helpers
 from ringroad.arguments import (TIMEOUT, Data, bytes_of, count_of, deadline_in, invalid, job_id_of,
                                 ms_until, name_of, text_of, write_of)
 from ringroad.errors import AGENT_NOT_FOUND, AGENT_TIMEOUT, agent_error
 from ringroad.handles import Handle, check, message_at
 from ringroad.library import AgentMessage, later, load_agents
 from ringroad.sources import FAILURE, Bounded, Done, Source
-from ringroad.waiters import THREAD, Waiter
+from ringroad.waiters import THREAD, Waiter, run
 from ringroad.writes import StreamWrite
 
 KEY_WINDOW = 3600  # seconds, of map(); as long as a queue keeps results by default
 _FINAL_STATES = {5: "dead", 6: "done", 7: "cancelled"}  # of dist_agent_job_state_t
 _DROPPED = "it has ended, but its result was dropped: up to 1 GiB of them waits for an hour"
 _SHORT_TIMEOUT = 1  # seconds; a watcher may need longer to report a job that has already ended
+_GATHERING = 0.05  # seconds for which payloads of an iterator wait for more, to share a write
 _Job = tuple[int, bytes]  # its number among the payloads, and its payload
 
 
@@ -55,7 +58,7 @@ async def result(waiter: Waiter, agent: Handle, queue: str, job: int,
     library, deadline = load_agents(), deadline_in(timeout)
     with contextlib.closing(agent.source("watcher", later("dist_agent_job_watcher"))) as watcher:
         _watch(watcher, queue, job)
-        found = await waiter.receive(agent, watcher, deadline)
+        found: Handle | None = await waiter.receive(agent, watcher, deadline)
     if found is None and timeout is not None and timeout < _SHORT_TIMEOUT:
         found = await _ask_once(waiter, agent, queue, job)
     if found is None:
@@ -78,6 +81,8 @@ class Results(Bounded[Done]):
         self._window, self._deadline = window, deadline
         self._open: dict[int, _Job] = {}  # by the job's id
         self._missed = 0  # so many of them have ended, and their results were dropped
+        self._is_slow = False  # the iterator has not filled the window in time
+        self._failure: Exception | None = None  # of the iterator; raised after the last result
 
     async def _next(self, waiter: Waiter, deadline: float) -> Done | None:
         deadline = min(deadline, self._deadline)
@@ -85,15 +90,18 @@ class Results(Bounded[Done]):
             if done := self._dropped():
                 return done
             # Results that are here come first, so that several jobs share a round of consensus.
-            if len(self._open) > self._window // 2 and (
+            if (self._is_slow or len(self._open) > self._window // 2) and (
                     done := await self._result(waiter, -math.inf)):
                 return done
             await self._fill_window(waiter)
             if not self._open:
                 self._end()
-            elif done := await self._result(waiter, deadline) or self._dropped():
+                if self._failure:
+                    raise self._failure
+            elif done := (await self._result(waiter, -math.inf if self._is_slow else deadline)
+                          or self._dropped()):
                 return done
-            else:
+            elif not self._is_slow or time.monotonic() >= deadline:
                 self._check_deadline()
                 break
         return None
@@ -110,24 +118,60 @@ class Results(Bounded[Done]):
         if time.monotonic() >= self._deadline:
             raise agent_error(load_agents(), AGENT_TIMEOUT,
                               f"the deadline has passed; {len(self._open):,} jobs of "
-                              f"{self._queue} have no result, and stay in the queue")
+                              f"{self._queue} have no result, and stay in the queue"
+                              ) from self._failure
 
-    def _more_jobs(self) -> list[_Job]:
-        return [(number, bytes_of(payload)) for number, payload in itertools.islice(
-            self._payloads, self._window - len(self._open))]
+    def _more_jobs(self) -> typing.Iterator[_Job]:
+        return ((number, bytes_of(payload)) for number, payload in itertools.islice(
+            self._payloads, self._window - len(self._open)))
+
+    def _gather_jobs(self) -> list[_Job]:
+        """Reads an iterator. While that blocks, a helper submits the jobs that it has given so far.
+
+        Returns the jobs that are still to be submitted.
+        """
+        jobs: list[_Job] = []
+        is_read, end, helper = threading.Event(), deadline_in(_GATHERING), None
+
+        def submit_early() -> int:
+            if is_read.wait(_GATHERING) or time.monotonic() >= self._deadline:
+                return 0
+            early = jobs.copy()
+            run(self._submit(THREAD, early))
+            return len(early)
+
+        self._is_slow = False
+        try:
+            for job in self._more_jobs():
+                jobs.append(job)
+                if time.monotonic() >= end:
+                    self._is_slow = True
+                    break
+                helper = helper or helpers.start(submit_early)
+        except Exception as error:
+            self._failure = error
+        finally:
+            is_read.set()
+        # Before `end`, the helper cannot have begun to submit.
+        return jobs[helper.result():] if helper and time.monotonic() >= end else jobs
 
     async def _fill_window(self, waiter: Waiter) -> None:
-        # An iterator may wait for input, which must not stop an event loop.
-        is_direct = waiter is THREAD or not self._may_block
-        jobs = self._more_jobs() if is_direct else await waiter.call_long(self._more_jobs)
-        if not jobs:
+        if self._failure:
             return
-        self._check_deadline()
         try:
-            await self._submit(waiter, jobs)
+            if not self._may_block:
+                jobs = list(self._more_jobs())
+            elif waiter is THREAD:
+                jobs = self._gather_jobs()
+            else:  # an iterator may wait for input, which must not stop an event loop
+                jobs = await waiter.call_long(self._gather_jobs)
+            if jobs and time.monotonic() < self._deadline:
+                return await self._submit(waiter, jobs)
         except BaseException:
             self.close()  # to go on would leave these jobs out
             raise
+        if jobs:
+            self._check_deadline()
 
     async def _submit(self, waiter: Waiter, jobs: list[_Job]) -> None:
         write = StreamWrite(self._agent, "queue", self._queue, [data for _, data in jobs], None,
@@ -157,19 +201,24 @@ class KeyedResults(Results):
         super().__init__(agent, agent.source("map", later("dist_agent_job_watcher")), queue,
                          payloads, window, deadline)
         self._keys, self._key_window = iter(keys), key_window
+        self._taken_keys: collections.deque[str] = collections.deque()  # of jobs to be submitted
         self._repeats: dict[int, list[_Job]] = {}  # further payloads with the key of an open job
         self._ready: collections.deque[Done] = collections.deque()  # their results
 
     async def _next(self, waiter: Waiter, deadline: float) -> Done | None:
         return self._ready.popleft() if self._ready else await super()._next(waiter, deadline)
 
+    def _more_jobs(self) -> typing.Iterator[_Job]:
+        for job in super()._more_jobs():
+            if (key := next(self._keys, None)) is None:
+                raise invalid("map() needs one key for each payload")
+            self._taken_keys.append(key)
+            yield job
+
     async def _submit(self, waiter: Waiter, jobs: list[_Job]) -> None:
-        keys = list(itertools.islice(self._keys, len(jobs)))
-        if len(keys) < len(jobs) or None in keys:
-            raise invalid("map() needs one key for each payload")
         writes = [StreamWrite(self._agent, "queue", self._queue, [data],
-                              write_of(key, self._key_window), self._deadline)
-                  for key, (_, data) in zip(keys, jobs)]
+                              write_of(self._taken_keys.popleft(), self._key_window),
+                              self._deadline) for _, data in jobs]
         with contextlib.ExitStack() as stack:
             begun = [stack.enter_context(contextlib.closing(write.begin())) for write in writes]
             for job, write, receipt in zip(jobs, writes, begun):
