@@ -37,6 +37,9 @@ class GroupMember final : public Source, GroupReader::Host {
   }
 
   dist_agent_error_t give_up(const Message& event, const Failure& failure) override {
+    // An open member would get the event again at once, so its pass waits for the backoff.
+    if (failure.verdict == Verdict::kPassed && is_closed())
+      return settle(event, Verdict::kUntried, {});
     const Nanos backoff = machine::backoff_after(event.attempt, agent().line().draw());
     return settle(event, failure.verdict == Verdict::kDead ? Verdict::kDead : Verdict::kRetry,
                   failure.delay == machine::kBackoff ? backoff : failure.delay);

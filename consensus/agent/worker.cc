@@ -139,7 +139,8 @@ dist_agent_error_t Worker::give_up(const Message& job, const Failure& failure) {
   const bool is_chosen = failure.verdict == Verdict::kDead || failure.delay != machine::kBackoff;
   if (failure.verdict == Verdict::kPassed ||
       (postpones && !(is_new_level && job.hold.is_claim()))) {
-    report(job, Verdict::kPassed);
+    // Repeated passes delay a job, which would let later messages of an inbox overtake it.
+    report(job, is_inbox() && is_closed() ? Verdict::kUntried : Verdict::kPassed);
   } else if (!postpones && (job.is_last_attempt || failure.verdict == Verdict::kDead) &&
              !job.knows_revoked) {
     reports_->bury(job, failure.why,

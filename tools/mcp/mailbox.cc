@@ -28,6 +28,13 @@ Mailbox::Mailbox(Member& member) : member_(member) {
   }
 }
 
+Mailbox::~Mailbox() {
+  for (const Item& item : items_) {
+    if (item.kind == Kind::kLetter && item.message && !item.showing.may_be_read())
+      (void)dist_agent_pass(item.message->handle());
+  }
+}
+
 Source Mailbox::attach(Source source) {
   const auto on_ready = [](void* context) {
     auto& self = *static_cast<Mailbox*>(context);
@@ -74,6 +81,7 @@ std::optional<Mailbox::Item> Mailbox::poll_reply(OwnCall& call) const {
       if (call.parts.size() > kReplyBytesMax) return no_reply("its parts are too long.");
     }
   } catch (const Error& error) {
+    if (error.code() == DIST_AGENT_FULL) return no_reply("too many requests wait at that agent.");
     if (error.code() != DIST_AGENT_NO_RECEIVER) throw;
     return no_reply("that agent takes no calls now.");
   }

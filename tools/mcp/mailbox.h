@@ -22,6 +22,10 @@ namespace ringroad::mcp {
 class Mailbox {
  public:
   explicit Mailbox(Member& member);
+  // Inbox messages that the model never got go back without using an attempt.
+  ~Mailbox();
+  Mailbox(const Mailbox&) = delete;
+  Mailbox& operator=(const Mailbox&) = delete;
 
   std::string wait_for_messages(Wait& wait, Duration time);
   std::string call(const std::string& whom, const std::string& text, Wait& wait, Duration time);

@@ -21,6 +21,7 @@ class Showing {
  public:
   bool is_shown() const { return by_ != RequestNumber::kNone; }
   bool is_shown_by(RequestNumber request) const { return by_ == request; }
+  bool may_be_read() const { return is_shown() || was_doubted_; }
   const char* remark() const { return is_repeat_ ? ", perhaps shown before" : ""; }
 
   void show(RequestNumber by) { by_ = by; }

@@ -123,6 +123,22 @@ TEST(Inboxes, KeepTheirOrderOverReopeningAndFailures) {
   }
 }
 
+TEST(Inboxes, KeepOrderAndAttemptsWhenAClosedReaderPasses) {
+  Team team;
+  Agent& reader = team.open("reader", 2);
+  for (const char* text : {"first", "second"}) send(team, "reader", text);
+  for (int i = 0; i < 8; ++i) {
+    std::shared_ptr<Source> inbox;
+    MessagePointer message;
+    ASSERT_EQ(serve(reader, "", "i/reader", 1, team.soon(), inbox), DIST_AGENT_OK);
+    ASSERT_EQ(inbox->next(team.now() + milliseconds(500), message), DIST_AGENT_OK);
+    EXPECT_EQ(message->text(), "first");
+    EXPECT_EQ(message->attempt, 1U);
+    inbox->close();
+    ASSERT_EQ(inbox->give_up(*message, {.verdict = machine::Verdict::kPassed}), DIST_AGENT_OK);
+  }
+}
+
 TEST(StreamBytes, ALeaseRenewalPassesWaitingWrites) {
   Team team;
   team.declare([](auto&) {}, "t/bulk");

@@ -19,10 +19,11 @@ from ringroad.agent import Agent, Term, Topic
 from ringroad.arguments import TIMEOUT, Data, Since, deadline_in, write_of
 from ringroad.async_keys import AsyncKeys
 from ringroad.attachment import Owned
+from ringroad.candidates import Candidates
 from ringroad.dispatcher import AsyncHandler, Dispatcher
 from ringroad.results import KEY_WINDOW, JobResult
 from ringroad.serving import Service
-from ringroad.sources import Done, Entry, Source
+from ringroad.sources import Done, Entries, Entry, Source
 from ringroad.twins import Twin, in_own_thread, pooled
 from ringroad.waiters import Coroutine, TaskWaiter, Waiter
 from ringroad.writes import StreamWrite, Written, write_if_last
@@ -95,6 +96,12 @@ class AsyncSource(Owned, typing.Generic[T]):
         self._reading: asyncio.Future[T | None] | None = None  # outlasts a task that gives up
 
     async def next(self, timeout: float | None = None) -> T | None:
+        source: object = self.blocking
+        if isinstance(source, Entries):
+            # An entry that is taken counts as delivered, so only a task that waits may take one.
+            source._acknowledge()
+            await asyncio.sleep(0)  # a loop over a backlog lets other tasks run
+            return await self.blocking._next(self._waiter, deadline_in(timeout))
         if self._reading is None or self._reading.cancelled():
             self._reading = asyncio.ensure_future(self.blocking._next(self._waiter, math.inf))
             # asyncio logs an exception that nobody retrieves.
@@ -125,10 +132,7 @@ class AsyncSource(Owned, typing.Generic[T]):
             self.give_back()
 
     async def close(self) -> None:
-        if self._reading:  # the program has not seen what that has read
-            self.give_back()
-        else:
-            self.blocking.close()
+        self.blocking.close()
 
     def give_back(self) -> None:
         self.blocking.give_back()
@@ -190,7 +194,7 @@ class AsyncAgent(Twin[Agent]):
 
     def __init__(self, name: str | None = None, node: int = 0, **options: typing.Any) -> None:
         self._open = functools.partial(Agent, name, node, **options)
-        self._waiter = TaskWaiter(_POOL_THREADS)
+        self._waiter, self._candidates = TaskWaiter(_POOL_THREADS), Candidates()
 
     async def __aenter__(self) -> AsyncAgent:
         if "blocking" not in vars(self):
@@ -292,6 +296,11 @@ class AsyncAgent(Twin[Agent]):
         """As Agent.publish_if_last()."""
         return await self._topic(topic).publish_if_last(last, event, timeout)
 
+    def lead(self, name: str, timeout: float | None = None) -> Opening[AsyncTerm]:
+        """As Agent.lead()."""
+        return Opening(lambda: self._candidates.lead(self.blocking, name, timeout), AsyncTerm,
+                       self._waiter)
+
     def _topic(self, name: str) -> AsyncTopic:
         return AsyncTopic(Topic(self.blocking, name), self._waiter)
 
@@ -311,4 +320,3 @@ class AsyncAgent(Twin[Agent]):
     streams = pooled(Agent.streams)
     agents = pooled(Agent.agents)
     presence = _reading(Agent.presence)
-    lead = _opening(in_own_thread(Agent.lead, Term.close), AsyncTerm)

@@ -11,7 +11,7 @@ import typing
 
 from ringroad.arguments import Data, sized, text_of
 from ringroad.errors import Closed, Failed, Pass, Postpone, Reject, Retry, TooLarge
-from ringroad.handles import Handle, check, message_at
+from ringroad.handles import Handle, Received, check, message_at
 from ringroad.library import VisitAgent, has, later, load_agents
 
 _JOB = 2  # of dist_agent_kind_t
@@ -59,8 +59,9 @@ class Delivery:
     The handler answers it, or the thread that closes the agent does when the grace is over.
     """
 
-    def __init__(self, agent: Handle, handle: Handle) -> None:
+    def __init__(self, agent: Handle, handle: Received) -> None:
         self._agent, self._handle, self._lock = agent, handle, threading.RLock()
+        self._has_begun = False
         self._pointer: ctypes.c_void_p | None = handle.__enter__()  # None once it is answered
         message, data = message_at(self._pointer)
         self.request = Request(data, text_of(message.name), text_of(message.sender),
@@ -72,6 +73,13 @@ class Delivery:
         """Unlike Request.revoked, it stays false when the agent is closed."""
         with self._lock:
             return bool(self._pointer and load_agents().dist_agent_revoked(self._pointer))
+
+    def begin(self) -> bool:
+        """Call it just before the handler. False: the request has gone back, and must not run."""
+        with self._lock:
+            self._has_begun = self._pointer is not None
+            self._handle.mark_seen()
+            return self._has_begun
 
     def finish(self, result: Data | None) -> None:
         """The handler has returned."""
@@ -129,7 +137,8 @@ class Delivery:
         library = load_agents()
         why = _describe(error)[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(errors="replace")
         is_postponed = isinstance(error, Postpone) and self.request.is_job
-        if isinstance(error, Pass) or is_postponed and not has("dist_agent_postpone"):
+        if (isinstance(error, Pass) or not self._has_begun
+                or is_postponed and not has("dist_agent_postpone")):
             library.dist_agent_pass(message)
         elif isinstance(error, Retry):
             retry = later("dist_agent_postpone") if is_postponed else library.dist_agent_retry

@@ -16,7 +16,7 @@ from ringroad import helpers
 from ringroad.arguments import Data
 from ringroad.deliveries import Delivery, Request
 from ringroad.errors import Failed, Pass, Retry
-from ringroad.handles import Handle, check
+from ringroad.handles import Handle, Received, check, release_unseen
 from ringroad.library import has, later, load_agents
 from ringroad.serving import UNFINISHED, Runner
 from ringroad.waiters import Coroutine
@@ -62,12 +62,12 @@ class Dispatcher(Runner):
         left, deliveries = list(pointers)[:taken.value][::-1], []
         try:
             while left:
-                message = Handle("message", library.dist_agent_release, self.agent)
+                message = Received(self.agent)
                 message.pointer.value = left.pop()
                 deliveries.append(Delivery(self.agent, message))
         except BaseException:  # the agent was closed meanwhile
             for pointer in left:
-                library.dist_agent_release(pointer)
+                release_unseen(pointer)
             for delivery in deliveries:
                 delivery.fail(Pass())
             raise
@@ -88,14 +88,14 @@ class Dispatcher(Runner):
 
     def _start(self, deliveries: list[Delivery]) -> None:
         for delivery in deliveries:
-            task = self._tasks[delivery] = self._loop.create_task(self._call(delivery.request))
+            task = self._tasks[delivery] = self._loop.create_task(self._call(delivery))
             task.add_done_callback(functools.partial(self._on_done, delivery))
         self._new += deliveries
         if self._poller is None or self._poller.done():
             self._poller = self._loop.create_task(self._poll())
 
-    async def _call(self, request: Request) -> Data | None:
-        return await self._handler(request)
+    async def _call(self, delivery: Delivery) -> Data | None:
+        return await self._handler(delivery.request) if delivery.begin() else None
 
     def _on_done(self, delivery: Delivery, task: asyncio.Task[Data | None]) -> None:
         is_cancelled_here = self._tasks.pop(delivery, None) is None

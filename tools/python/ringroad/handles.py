@@ -33,6 +33,7 @@ def check(code: int) -> None:
 class Handle:
     """`with handle as pointer` keeps it from being freed. That raises Closed after close()."""
     on_close: typing.Callable[[], None] | None = None  # wakes a task that waits for a source
+    unread: Received | None = None  # of a source: it came together with Ctrl-C, and is read next
 
     def __init__(self, what: str, free: Function, agent: Handle | None = None) -> None:
         self.what, self.pointer, self.is_closed = what, ctypes.c_void_p(), False
@@ -80,6 +81,8 @@ class Handle:
         if on_close := self.on_close:
             on_close()
         self.__exit__()
+        if unread := self.unread:
+            unread.close()
 
     def call(self, function: Function, *arguments: object) -> None:
         """Calls a function on this handle that may wait."""
@@ -111,6 +114,23 @@ class Handle:
     def make_source(self, what: str, function: Function, *arguments: object) -> Handle:
         """As source(), from a function that may wait."""
         return self.make(what, load_agents().dist_agent_source_close, function, *arguments)
+
+
+def release_unseen(message: ctypes.c_void_p | int) -> None:
+    """Releases a message that the program never got. A job or inbox message uses no attempt."""
+    library = load_agents()
+    library.dist_agent_pass(message)  # it refuses other kinds, and what has an answer
+    library.dist_agent_release(message)
+
+
+class Received(Handle):
+    """A message from a source. Closing it before mark_seen() gives it back untried."""
+
+    def __init__(self, agent: Handle) -> None:
+        super().__init__("message", release_unseen, agent)
+
+    def mark_seen(self) -> None:
+        self._free = load_agents().dist_agent_release
 
 
 def message_at(pointer: ctypes.c_void_p) -> tuple[AgentMessage, bytes]:

@@ -104,6 +104,7 @@ class Source(Owned, typing.Generic[T]):
                     read: typing.Callable[[AgentMessage, bytes], T]) -> T | None:
         if (message := await waiter.receive(self._agent, self._source, deadline)) is None:
             return None
+        message.mark_seen()
         try:
             with message as pointer:
                 return read(*message_at(pointer))
@@ -141,6 +142,7 @@ class Entries(Source[Entry]):
         with handle as pointer:
             entry = self._read(*message_at(pointer))
         self._last = handle
+        handle.mark_seen()
         return entry
 
     def _read(self, message: AgentMessage, data: bytes) -> Entry:

@@ -6,7 +6,7 @@ import inspect
 import typing
 
 from ringroad.arguments import deadline_in, seconds_until
-from ringroad.waiters import Coroutine, Undo, Waiter
+from ringroad.waiters import Coroutine, Waiter
 
 T = typing.TypeVar("T")
 B = typing.TypeVar("B")  # what blocks
@@ -42,12 +42,10 @@ def pooled(method: typing.Callable[typing.Concatenate[B, P], T]
     return call
 
 
-def in_own_thread(method: typing.Callable[typing.Concatenate[B, P], T],
-                  undo: Undo[T] = lambda _: None
+def in_own_thread(method: typing.Callable[typing.Concatenate[B, P], T]
                   ) -> typing.Callable[typing.Concatenate[Twin[B], P], Coroutine[T]]:
-    """For a call that may wait long. `undo` gets the result if the task was cancelled."""
+    """For a call that may wait long."""
     @functools.wraps(method)
     async def call(self: Twin[B], /, *arguments: P.args, **named: P.kwargs) -> T:
-        return await self._waiter.call_long(
-            lambda: method(self.blocking, *arguments, **named), undo)
+        return await self._waiter.call_long(lambda: method(self.blocking, *arguments, **named))
     return call

@@ -15,7 +15,7 @@ import typing
 from ringroad import helpers, wakeups
 from ringroad.arguments import ms_until, seconds_until
 from ringroad.errors import AGENT_TIMEOUT, agent_error
-from ringroad.handles import Handle
+from ringroad.handles import Handle, Received, check
 from ringroad.library import load_agents
 from ringroad.waiting import SLICE
 
@@ -28,8 +28,11 @@ def _ignore(_: object) -> None:
     pass
 
 
-def receive(agent: Handle, source: Handle, deadline: float) -> Handle | None:
+def receive(agent: Handle, source: Handle, deadline: float) -> Received | None:
     """Blocks until the source's next message. None at the deadline."""
+    if (unread := source.unread) and not source.is_closed:
+        source.unread = None
+        return unread
     library = load_agents()
     longest = SLICE if helpers.is_main_thread() else math.inf  # only that one handles Ctrl-C
 
@@ -43,7 +46,16 @@ def receive(agent: Handle, source: Handle, deadline: float) -> Handle | None:
             if time.monotonic() >= deadline:
                 return 0
 
-    message = Handle("message", library.dist_agent_release, agent).fill(wait)
+    message = Received(agent)
+    try:
+        with message as pointer:
+            check(wait(pointer))
+    except BaseException:
+        if message.pointer and not source.is_closed:
+            source.unread = message  # releasing an event would move its follower's position
+        else:
+            message.close()
+        raise
     if message.pointer:
         return message
     message.close()
@@ -53,7 +65,7 @@ def receive(agent: Handle, source: Handle, deadline: float) -> Handle | None:
 class Waiter:
     """Blocks the calling thread. Ctrl-C ends each wait."""
 
-    async def receive(self, agent: Handle, source: Handle, deadline: float) -> Handle | None:
+    async def receive(self, agent: Handle, source: Handle, deadline: float) -> Received | None:
         """The source's next message. None at the deadline."""
         return receive(agent, source, deadline)
 
@@ -91,7 +103,7 @@ class TaskWaiter(Waiter):
     def __init__(self, threads: int) -> None:
         self._pool = helpers.Pool(threads)
 
-    async def receive(self, agent: Handle, source: Handle, deadline: float) -> Handle | None:
+    async def receive(self, agent: Handle, source: Handle, deadline: float) -> Received | None:
         while (message := receive(agent, source, -math.inf)) is None:
             if time.monotonic() >= deadline:
                 break
