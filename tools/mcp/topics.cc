@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "dataplane/base/agent_names.h"
 #include "dataplane/system/text.h"
@@ -9,7 +10,8 @@
 namespace ringroad::mcp {
 namespace {
 
-constexpr std::size_t kFollowedMax = 32;  // for another, the one that was unused longest ends
+constexpr std::size_t kFollowedMax = 32;
+constexpr std::size_t kDroppedMax = 64;
 
 }  // namespace
 
@@ -44,11 +46,36 @@ std::shared_ptr<Topics::Followed> Topics::open(const std::string& topic,
   const auto made = std::make_shared<Followed>(
       Followed{{}, member_.bell.attach(member_.agent.topic(topic).follow(options)), Clock::now()});
   const std::lock_guard lock(mutex_);
-  if (followed_.size() >= kFollowedMax) {
-    followed_.erase(
-        std::ranges::min_element(followed_, {}, [](const auto& one) { return one.second->used; }));
-  }
+  if (followed_.size() >= kFollowedMax && !followed_.contains(topic)) drop_unused();
   return followed_.try_emplace(topic, made).first->second;
+}
+
+// A topic that another request reads is not dropped, since that promises its later events.
+void Topics::drop_unused() {
+  const auto is_read = [](const auto& one) { return one.second.use_count() > 1; };
+  const auto oldest = std::ranges::min_element(
+      followed_, {}, [&](const auto& one) { return std::pair(is_read(one), one.second->used); });
+  if (is_read(*oldest) || dropped_.size() >= kDroppedMax) {
+    throw Refusal{cat("You follow ", kFollowedMax, " topics, and none can make room now.\n",
+                      "Next: finish a follow_topic of one of them, such as ",
+                      in_quotes(oldest->first), ". A pattern follows many topics as one.")};
+  }
+  dropped_.push_back({oldest->first});
+  followed_.erase(oldest);
+}
+
+std::string Topics::show_dropped(const Wait& wait) {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  for (Dropped& one : dropped_) {
+    if (one.showing.is_shown() || wait.is_ended()) continue;
+    names.push_back(in_quotes(one.topic));
+    one.showing.show(wait.request());
+  }
+  if (names.empty()) return "";
+  return cat("Stopped following ", join(names, ", "), ": you can follow ", kFollowedMax,
+             " topics at once. Its unread live events are lost, and so are new ones until you "
+             "follow it again. A pattern follows many topics as one.\n");
 }
 
 bool Topics::collect(const std::string& topic, Followed& followed) {
@@ -111,10 +138,12 @@ std::string Topics::follow(const std::string& topic, std::optional<std::uint64_t
   while (wait.until(time_until(end), [&] { return collect(topic, *followed); })) {
     const std::uint64_t last = is_pattern(topic) ? 0 : member_.glance(DIST_AGENT_TOPIC, topic).last;
     collect(topic, *followed);
-    if (std::string text = show(*followed, last, wait); !text.empty()) return text;
+    if (std::string text = show(*followed, last, wait); !text.empty())
+      return show_dropped(wait) + text;
   }
   const std::uint64_t lost = followed->source.skipped();
-  return cat(lost == 0 ? "" : cat("Missed: ", plural(lost, "event"), ", now gone.\n"),
+  return cat(show_dropped(wait),
+             lost == 0 ? "" : cat("Missed: ", plural(lost, "event"), ", now gone.\n"),
              "No new event came within ", time_text(time), ". Later ones wait for you.\n",
              member_.remark_on_node(wait), "Next: follow_topic again, or list_streams.");
 }
@@ -128,12 +157,14 @@ void Topics::settle(RequestNumber request, Fate fate) {
       if ((--at)->showing.settle(request, fate)) at = events.erase(at);
     }
   }
+  dropped_.remove_if([&](Dropped& one) { return one.showing.settle(request, fate); });
   member_.bell.ring();
 }
 
 bool Topics::has_shown(RequestNumber request) {
   const std::lock_guard lock(mutex_);
-  const auto is_of_request = [&](const Event& event) { return event.showing.is_shown_by(request); };
+  const auto is_of_request = [&](const auto& one) { return one.showing.is_shown_by(request); };
+  if (std::ranges::any_of(dropped_, is_of_request)) return true;
   return std::ranges::any_of(followed_, [&](const auto& one) {
     return std::ranges::any_of(one.second->events, is_of_request);
   });

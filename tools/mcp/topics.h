@@ -2,6 +2,8 @@
 //
 // A topic stays followed between two tools, so that its live events wait here. The follower has the
 // agent's name. Its position moves behind an event only when settle() says that the client has it.
+//
+// Beyond 32 topics, the one that was unused longest ends. The next result says so.
 #pragma once
 
 #include <list>
@@ -39,6 +41,11 @@ class Topics {
     Clock::time_point used = {};
   };
 
+  struct Dropped {
+    std::string topic;
+    Showing showing = {};
+  };
+
   std::shared_ptr<Followed> open(const std::string& topic, std::optional<std::uint64_t> from,
                                  std::uint64_t history);
   // Returns whether there is an event to show.
@@ -46,9 +53,14 @@ class Topics {
   // Empty: another request has shown them. `last` is the topic's last position, or 0.
   std::string show(Followed& followed, std::uint64_t last, const Wait& wait);
 
+  // Needs the lock.
+  void drop_unused();
+  std::string show_dropped(const Wait& wait);
+
   Member& member_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<Followed>> followed_;
+  std::list<Dropped> dropped_;  // until the client has read that they have ended
 };
 
 }  // namespace ringroad::mcp

@@ -135,6 +135,30 @@ def nothing_is_lost_with_a_killed_client(cluster: Cluster, ann: Model, _: Model)
     cy.close()
 
 
+def a_letter_that_the_model_never_got_uses_no_attempt(cluster: Cluster, ann: Model,
+                                                      _: Model) -> None:
+    ann.use("send_letter", to="flo", text="letter")
+    for _turn in range(2):
+        flo = Model(cluster.scene, "flo", 3)
+        asked = flo.begin_tool("wait_for_messages", wait_seconds=LONG)
+        assert '"ann":\n> letter' in text_of(flo.finish(asked))
+        flo.cancel(asked)
+        flo.close()
+
+
+def a_topic_that_makes_room_is_named(cluster: Cluster, *_: Model) -> None:
+    gus = Model(cluster.scene, "gus", 3)
+    for number in range(32):
+        assert "Stopped" not in gus.use("follow_topic", topic=f"many.{number}", wait_seconds=0)
+    asked = gus.begin_tool("follow_topic", topic="many.32", wait_seconds=0)
+    assert 'Stopped following "many.0"' in text_of(gus.finish(asked))
+    gus.cancel(asked)
+    for is_told in (True, False):
+        page = gus.use("follow_topic", topic="many.32", wait_seconds=0)
+        assert ('Stopped following "many.0"' in page) == is_told, page
+    gus.close()
+
+
 def only_what_the_client_has_counts_as_read(cluster: Cluster, ann: Model, _: Model) -> None:
     ann.use("send_letter", to="di", text="x" * 9000)
     di = Model(cluster.scene, "di", 3)
@@ -451,6 +475,7 @@ CASES = (letters_are_marked_and_long_ones_are_cut, no_name_looks_like_another,
          a_job_is_held_beyond_its_patience, a_job_that_is_not_finished_in_time_goes_back,
          nothing_is_lost_with_a_killed_client, waits_hold_up_nothing_and_can_be_cancelled,
          topics_are_followed_from_the_last_position, one_of_two_writers_of_a_note_wins,
+         a_letter_that_the_model_never_got_uses_no_attempt, a_topic_that_makes_room_is_named,
          resources_are_read_and_tell_their_changes, read_only_changes_nothing,
          wrong_input_is_named_and_the_server_goes_on, http_lets_in_only_whom_it_knows,
          a_client_over_http_may_come_again, all_goes_on_after_a_restart_of_the_node)
