@@ -77,7 +77,8 @@ class LoopLoan {
   template <typename Pass>
   void lend(const std::atomic<bool>& is_stopping, Pass pass) {
     // A requester that this thread has preempted needs the CPU to finish its request.
-    if (!change(State::kRequested, State::kLent)) return std::this_thread::yield();
+    if (!change(State::kRequested, State::kLent)) return give_way();
+    yields_ = 0;
     while (!is_stopping.load(std::memory_order_relaxed)) {
       const std::uint32_t before = passes_.load(std::memory_order_relaxed);
       for (const Clock::time_point end = Clock::now() + kPeriod; Clock::now() < end;) {
@@ -109,6 +110,9 @@ class LoopLoan {
   // kRecent keeps the short period for one more turn, so that a steady series wakes nobody.
   enum class Deferral : std::uint8_t { kNone, kRecent, kNew };
   using Clock = std::chrono::steady_clock;
+
+  static constexpr std::uint32_t kYieldsPerSleep = 64;
+  static constexpr std::chrono::microseconds kGiveWaySleep{50};
 
   void notify_lender() {
     const std::scoped_lock lock{mutex_};
@@ -148,8 +152,14 @@ class LoopLoan {
            state_.compare_exchange_strong(from, to, std::memory_order_acq_rel);
   }
 
+  // Lets a borrower run. A real-time thread has to sleep for that, if the borrower is less urgent.
+  void give_way() {
+    if (++yields_ % kYieldsPerSleep != 0) return std::this_thread::yield();
+    std::this_thread::sleep_for(kGiveWaySleep);
+  }
+
   void take(State to) {
-    for (;; std::this_thread::yield()) {
+    for (yields_ = 0;; give_way()) {
       const State seen = state_.load();
       if (seen != State::kRequesting && seen != State::kInPass && change(seen, to)) return;
     }
@@ -158,6 +168,7 @@ class LoopLoan {
   std::atomic<State> state_{State::kClosed};
   std::atomic<std::uint32_t> passes_{0};
   std::atomic<Deferral> deferral_{Deferral::kNone};
+  std::uint32_t yields_ = 0;  // of the loop's thread, while it waits for a borrower
   std::mutex mutex_;
   std::condition_variable changed_;
 };

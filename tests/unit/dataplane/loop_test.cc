@@ -14,6 +14,7 @@
 #include "dataplane/loop/send_series.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/file_descriptor.h"
+#include "tests/priority_inversion.h"
 
 namespace ringroad {
 namespace {
@@ -220,6 +221,31 @@ TEST(LentLoop, TheLoopsThreadRunsADeferredPassWhileTheLoopStaysLent) {
   is_stopping = true;
   lcore.join();
   EXPECT_LE(deferred_passes, 2) << "they end with the series";
+}
+
+// The loop's thread has the scheduling policy of the thread that started the node.
+TEST(LentLoop, ARealTimeLoopLetsABorrowerOfLowerPriorityFinishItsRequest) {
+  for (const bool closes : {false, true}) {
+    LoopLoan loan;
+    loan.open();
+    const std::atomic<bool> is_stopping{true};
+    const auto has_ended = ends_after_preempting(
+        [&](const Preempt& preempt) {
+          for (bool has_asked = false; !has_asked;) {
+            const auto wake = [&] {
+              has_asked = true;
+              preempt();
+            };
+            loan.try_pass([] {}, wake);
+          }
+        },
+        [&] {
+          if (closes) return loan.close();
+          while (loan.is_requested()) loan.lend(is_stopping, [] {});
+        });
+    if (!has_ended) GTEST_SKIP() << "this user may not run real-time threads";
+    EXPECT_EQ(has_ended, true) << "closes: " << closes;
+  }
 }
 
 // Sends of a program on a simulated clock.
