@@ -351,13 +351,16 @@ std::optional<RegistryClient::Request> RegistryClient::poll_request(Nanos now) {
   // A watch "from now on" learns first where that is. A second attempt could miss an event else.
   // Nodes of earlier releases take any flag for kWaits.
   const bool has_no_position = call.kind == Kind::kWatch && call.end.next.number == 0;
+  // The node gets time to tell that position, however short the call's own time is.
+  const Nanos patience =
+      std::max(patience_of(call, now), Nanos{has_no_position ? options_.grace.count / 2 : 0});
   const host::RegistryRequestHeader header{
       .token = token_of(queued_.front(), call.attempt + 1),
       .version = host::kRegistryVersion,
       .verb = call.verb,
       .consistency = call.consistency,
       .flags = has_no_position ? std::uint8_t{0} : call.flags,
-      .patience_ms = static_cast<std::uint32_t>(patience_of(call, now).count / 1'000'000)};
+      .patience_ms = static_cast<std::uint32_t>(patience.count / 1'000'000)};
   std::memcpy(call.bytes.data(), &header, sizeof header);
   return Request{.token = header.token, .bytes = call.bytes, .is_repeated = call.was_sent};
 }

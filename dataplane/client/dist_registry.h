@@ -199,7 +199,9 @@ typedef struct {
   uint64_t compacted; /* DIST_REGISTRY_COMPACTED: see below */
 } dist_registry_watch_t;
 /* Waits for events of [key, end) (end NULL: of the key) from `watch->next_revision` on, 0 meaning
- * from now on; DIST_REGISTRY_OK with no events when the time is over.
+ * from now on; DIST_REGISTRY_OK with no events when the time is over. A watch from now on has begun
+ * once a call has set `next_revision`, which may take 100 ms longer than `timeout_ms`. Events
+ * before that are not reported.
  *
  * A call waits for a node that restarts or has no leader, as long as its time lasts. After any
  * error the next call goes on from `watch`: each event comes once and in order.

@@ -262,6 +262,21 @@ TEST_F(RegistryClientTest, AWatchLearnsItsPositionFirstAndMovesOnWhileItIsQuiet)
   EXPECT_EQ(next_.number, 3U) << "also after an error";
 }
 
+TEST_F(RegistryClientTest, AWatchWithoutTimeStillLetsTheNodeFindItsPosition) {
+  registry_.apply(machine::put("other", "1"));
+  ask(watch("key"), 1, Nanos{});
+  const Sent first = send_one();
+  ASSERT_EQ(first.header.patience_ms, 50U);
+  pass(milliseconds(50));
+  answer(first);
+  EXPECT_EQ(ends_, (Ends{{1, DIST_REGISTRY_OK}}));
+  EXPECT_EQ(next_.number, 2U);
+  RegistryQuestion later = watch("key");
+  later.request.revision = machine::Revision{next_.number};
+  ask(later, 2, Nanos{});
+  EXPECT_EQ(send_one().header.patience_ms, 0U) << "a watch with a position only polls";
+}
+
 TEST_F(RegistryClientTest, AWriteWaitsThroughADrainAndARestart) {
   client_ = RegistryClient({.outlasts_restarts = true});
   open_session();
