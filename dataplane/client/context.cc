@@ -22,11 +22,6 @@ namespace host = ringroad::host;
 
 namespace {
 
-// Empty polls between looks at whether the dataplane still lives (a system call).
-constexpr std::uint32_t kPollsPerLook = 16'384;
-
-constexpr std::uint32_t kRefusalsPerLook = 256;
-
 // A gathered message counts as at least this long, so that one pass can take all that were
 // gathered.
 constexpr std::uint64_t kMessageBytesMin = 64;
@@ -191,6 +186,17 @@ bool dist_net_context::check_alive() {
   return !is_lost_;
 }
 
+bool dist_net_context::is_alive() {
+  const auto work_done = [this] {
+    const host::DataplaneIndices& shown = connection_->attachment.control().dataplane;
+    return shown.completion_tail.load() + shown.receive_tail.load();
+  };
+  const bool may_be_gone =
+      is_lost_ || has_verdict() ||
+      connection_->hang_up.finds_hang_up(connection_->attachment.socket(), work_done);
+  return !may_be_gone || check_alive();
+}
+
 dist_net_error_t dist_net_context::check_address(const char* address, std::uint16_t port) const {
   const host::Offer& offer = connection_->attachment.offer();
   // 0: the node has an IPv6 address alone, which the offer does not hold.
@@ -207,7 +213,7 @@ dist_net_error_t dist_net_context::check_address(const char* address, std::uint1
   return DIST_NET_SUCCESS;
 }
 
-void dist_net_context::node_info(dist_net_node_info_t& info) const {
+void dist_net_context::node_info(dist_net_node_info_t& info) {
   const host::Offer& offer = connection_->attachment.offer();
   info = {};
   info.node_id = offer.node_id;
@@ -219,7 +225,7 @@ void dist_net_context::node_info(dist_net_node_info_t& info) const {
   for (std::uint64_t left = connection_->transmit->peers(); left != 0; left &= left - 1) {
     const auto peer = static_cast<raft_node_id_t>(std::countr_zero(left) + 1);
     info.peers[info.peer_count] = peer;
-    info.connected[info.peer_count++] = connection_->transmit->is_connected(peer);
+    info.connected[info.peer_count++] = is_connected(peer);
   }
 }
 
@@ -232,8 +238,8 @@ std::string dist_net_context::control_socket() const {
   return control_socket_of(where_, connection_->attachment.offer().node_id);
 }
 
-bool dist_net_context::is_connected(raft_node_id_t node) const {
-  return !is_lost_ && connection_->transmit->is_connected(node);
+bool dist_net_context::is_connected(raft_node_id_t node) {
+  return is_alive() && connection_->transmit->is_connected(node);
 }
 
 template <typename Request>
@@ -274,11 +280,11 @@ template <typename SendFrom>
 std::uint32_t dist_net_context::send_all(std::uint32_t count, SendFrom send_from) {
   std::uint32_t sent = 0;
   std::uint64_t bytes = 0;
-  bool looks = false;
+  is_alive();  // sets is_lost_, which only the lock keeps from changing
   {
     const std::scoped_lock lock{transmit_lock_};
-    if (is_lost_ || has_verdict()) {
-      looks = true;
+    if (is_lost_) {
+      fail(DIST_NET_DISCONNECTED);
     } else {
       const std::uint64_t bytes_before = connection_->transmit->statistics().bytes_sent;
       do {
@@ -287,11 +293,8 @@ std::uint32_t dist_net_context::send_all(std::uint32_t count, SendFrom send_from
       } while (sent < count && connection_->transmit->finds_room());
       bytes = connection_->transmit->statistics().bytes_sent - bytes_before;
       if (sent < count) set_retry_timer();
-      // A dataplane that died takes nothing more: look now and then before saying "no room".
-      looks = sent < count && ++sends_refused_ % kRefusalsPerLook == 0;
     }
   }
-  if (looks && !check_alive()) fail(DIST_NET_DISCONNECTED);
   if (sent < count || count == 0) {
     poll_node();
   } else if (may_poll_node()) {
@@ -312,8 +315,9 @@ std::int32_t dist_net_context::claim_burst(std::size_t size, std::span<dist_net_
   if (is_lost_ || has_verdict()) return fail(DIST_NET_DISCONNECTED);
   const std::int32_t count = connection_->transmit->claim_burst(size, claims);
   lock.unlock();
-  if (count < 0) poll_node();
-  return count;
+  if (count >= 0) return count;  // the commit checks the dataplane, so a message pays for one check
+  poll_node();
+  return is_alive() ? count : fail(DIST_NET_DISCONNECTED);
 }
 
 std::uint32_t dist_net_context::commit_burst(std::span<dist_net_claim_t> claims,
@@ -350,7 +354,7 @@ std::int32_t dist_net_context::poll_outcomes(dist_net_outcome_report_t* reports,
     if (taken != 0 || count == 0) return static_cast<std::int32_t>(taken);
   }
   poll_node();
-  if (!is_lost_ && (!has_verdict() || check_alive())) return 0;
+  if (is_alive()) return 0;
   // The outcomes that the end has brought.
   const std::scoped_lock lock{transmit_lock_};
   const std::uint32_t last = connection_->transmit->take_outcomes(reports, count);
@@ -372,8 +376,7 @@ std::int32_t dist_net_context::receive(dist_net_message_t* messages, std::uint32
   std::uint32_t taken = connection_->receive->receive(messages, count);
   if (taken == 0 && poll_node()) taken = connection_->receive->receive(messages, count);
   if (taken != 0) return static_cast<std::int32_t>(taken);
-  const bool looks = has_verdict() || is_lost_ || ++polls_empty_ % kPollsPerLook == 0;
-  if (!looks || check_alive()) return 0;
+  if (is_alive()) return 0;
   // Some may have come after the first look, and before the end.
   const std::uint32_t last = connection_->receive->receive(messages, count);
   if (last == 0) return fail(DIST_NET_DISCONNECTED);

@@ -16,6 +16,7 @@
 #include "dataplane/client/dist_net.h"
 #include "dataplane/client/embedding.h"
 #include "dataplane/client/fork.h"
+#include "dataplane/client/hang_up_check.h"
 #include "dataplane/client/local_channel.h"
 #include "dataplane/client/receive_half.h"
 #include "dataplane/client/spin_lock.h"
@@ -44,9 +45,9 @@ struct dist_net_context final : ringroad::client::Forkable {
 
   dist_net_error_t check_address(const char* address, std::uint16_t port) const;
   raft_node_id_t node_id() const { return connection_->attachment.offer().node_id; }
-  void node_info(dist_net_node_info_t& info) const;
+  void node_info(dist_net_node_info_t& info);
   void kernels(char* name) const;  // host::kKernelsNameMax bytes
-  bool is_connected(raft_node_id_t node) const;
+  bool is_connected(raft_node_id_t node);
   const std::string& socket() const { return where_.socket; }
   // The control process's socket: from the configuration file, else beside the node's.
   std::string control_socket() const;
@@ -95,6 +96,7 @@ struct dist_net_context final : ringroad::client::Forkable {
     ringroad::client::Attachment attachment;
     std::unique_ptr<ringroad::client::TransmitHalf> transmit;
     std::unique_ptr<ringroad::client::ReceiveHalf> receive;
+    ringroad::client::HangUpCheck hang_up;
     // Wakes the waiting thread or event loop when a broadcast's pause may have ended.
     ringroad::FileDescriptor retry_timer;
     std::atomic<ringroad::Nanos> retry_at{};  // of that timer; written under transmit_lock_
@@ -128,6 +130,9 @@ struct dist_net_context final : ringroad::client::Forkable {
   Progress progress() const;
   void sleep_until_progress(const Progress& before, int interrupt, ringroad::Nanos time);
   bool has_verdict() const;
+  // As check_alive(), but cheap enough for each call, and up to two ticks of the coarse clock late.
+  // Not under transmit_lock_.
+  bool is_alive();
   dist_net_error_t adopt(ringroad::client::IncomingChannel incoming, bool is_opener,
                          dist_net_local_t** channel);
 
@@ -149,12 +154,9 @@ struct dist_net_context final : ringroad::client::Forkable {
   std::mutex bindings_mutex_;
   std::vector<Binding> bindings_;
   ringroad::host::Spin spin_ = ringroad::host::spin_on(std::thread::hardware_concurrency());
-  bool is_spin_set_ = false;         // by the program, so each wait spins
-  std::uint32_t polls_empty_ = 0;    // the receiving thread's
-  std::uint32_t changes_seen_ = 0;   // the waiting thread's, of DataplaneIndices::changes
-  std::uint32_t waits_short_ = 0;    // likewise
-  ringroad::Nanos retry_seen_{};     // likewise, of Connection::retry_at
-  std::uint32_t sends_refused_ = 0;  // under transmit_lock_
+  bool is_spin_set_ = false;        // by the program, so each wait spins
+  std::uint32_t changes_seen_ = 0;  // the waiting thread's, of DataplaneIndices::changes
+  ringroad::Nanos retry_seen_{};    // likewise, of Connection::retry_at
   std::atomic<std::uint64_t> sleeps_{0}, bells_{0};
   ringroad::client::ForkWatch fork_watch_{*this};
 };

@@ -24,9 +24,6 @@ namespace host = ringroad::host;
 
 namespace {
 
-// Waits that ended at once, between looks at whether the dataplane lives (a system call): what
-// ended them came from a dataplane that lived.
-constexpr std::uint32_t kWaitsPerLook = 64;
 // A thread without room tries again at the latest after this: some room comes without an event, as
 // when outcomes are collected.
 constexpr Nanos kTryAgainAfter = ringroad::milliseconds(100);
@@ -126,19 +123,18 @@ bool dist_net_context::stop_waiting(bool was_bell_only) {
 }
 
 dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
-  if (is_lost_) return fail(DIST_NET_DISCONNECTED);
   const std::int64_t began = monotonic_now().count;
   // A sleep would overrun a timeout that is shorter than the spin.
   const bool is_brief = timeout_us >= 0 && timeout_us < spin_.us;
   const std::int64_t spin_us = is_brief ? timeout_us : is_spin_set_ || spin_.pays() ? spin_.us : 0;
   std::int64_t now = began;
   for (std::uint32_t look = 0;; ++look) {
+    if (!is_alive()) return fail(DIST_NET_DISCONNECTED);
     const bool was_busy = poll_node();
     if (is_ready()) {
       if (look != 0) spin_.note_wait(Nanos{now - began});
       changes_seen_ = changes();
-      const bool looks = is_lost_ || has_verdict() || ++waits_short_ % kWaitsPerLook == 0;
-      return looks && !check_alive() ? fail(DIST_NET_DISCONNECTED) : DIST_NET_SUCCESS;
+      return has_verdict() && !check_alive() ? fail(DIST_NET_DISCONNECTED) : DIST_NET_SUCCESS;
     }
     now = monotonic_now().count;
     if (now - began >= spin_us * 1'000 || spin_.is_over({}, Nanos{now})) break;
@@ -217,7 +213,7 @@ bool dist_net_context::spin_for_room(const Progress& before, Nanos time_max) {
   const Nanos began = monotonic_now();
   std::uint32_t look = 0;
   for (Nanos now = began; !spin.is_over(now - began, now); now = monotonic_now()) {
-    if (progress() != before || now - began >= time_max) return true;
+    if (progress() != before || now - began >= time_max || !is_alive()) return true;
     if (!poll_node() && (embedded_ == nullptr || ++look > kLooksBeforeYield)) spin.pause();
   }
   return false;

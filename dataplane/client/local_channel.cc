@@ -19,10 +19,6 @@ using host::kPairRing;
 // After this many messages, the sender reads which ones came back. That is often enough to reuse
 // memory that is still in the cache, and seldom enough to fetch few lines from the other side.
 constexpr std::uint32_t kSendsPerLook = 256, kBytesPerLook = 256 * 1'024;
-// Empty polls in a row between looks at whether the other side still lives (a system call).
-constexpr std::uint32_t kPollsPerLook = 16'384;
-// Refused claims in a row between such looks.
-constexpr std::uint32_t kRefusalsPerLook = 256;
 constexpr std::uint32_t kReturnsPerRing = 32;
 
 constexpr std::uint32_t kDescriptorsPerLine = kCacheLineBytes / sizeof(host::PairDescriptor);
@@ -84,8 +80,15 @@ void LocalChannel::after_fork(bool is_child) {
   payloads_.drop();
 }
 
-bool LocalChannel::is_alive() {
-  if (!is_broken_ && !host::clear_bell(incoming_.bell.get())) is_broken_ = true;
+// False once the other end is gone. Each direction has its own check, for its own thread.
+inline bool LocalChannel::can_send() {
+  const auto released = [this] { return out_->released.load(std::memory_order_relaxed); };
+  if (receiver_check_.finds_hang_up(bell(), released)) is_broken_ = true;
+  return !is_broken_;
+}
+
+inline bool LocalChannel::can_receive() {
+  if (sender_check_.finds_hang_up(bell(), [this] { return head_; })) is_broken_ = true;
   return !is_broken_;
 }
 
@@ -153,9 +156,7 @@ std::uint32_t LocalChannel::recycle(std::uint32_t block_bytes, std::uint32_t cla
 
 // There is no room: says so, or that there will be none.
 dist_net_error_t LocalChannel::refuse() {
-  if (is_broken_ || (++refusals_ % kRefusalsPerLook == 0 && !is_alive())) {
-    return fail(DIST_NET_DISCONNECTED);
-  }
+  if (!can_send()) return fail(DIST_NET_DISCONNECTED);
   wants_room_ = true;
   return fail({DIST_NET_WOULD_BLOCK, DIST_NET_REASON_LOCAL, 0, 0, tail_ - released_, kPairRing});
 }
@@ -218,6 +219,10 @@ std::uint32_t LocalChannel::check_claims(const dist_net_claim_t* claims, std::ui
 
 std::uint32_t LocalChannel::commit(dist_net_claim_t* claims, const std::uint32_t* types,
                                    std::uint32_t count, bool more) {
+  if (!can_send()) {
+    fail(DIST_NET_DISCONNECTED);
+    return 0;
+  }
   const std::uint32_t asked = count;
   count = check_claims(claims, count);
   RR_CHECK(count <= room());
@@ -267,6 +272,7 @@ std::int32_t LocalChannel::receive(dist_net_message_t* messages, std::uint32_t c
     const std::uint32_t offset = host::low_of(where), length = host::high_of(where);
     if (offset > incoming_.arena_bytes || length > incoming_.arena_bytes - offset) {
       is_broken_ = true;
+      if (taken == 0) return fail(DIST_NET_DISCONNECTED);
       break;
     }
     const std::byte* payload = in_arena_ + offset;
@@ -286,13 +292,12 @@ std::int32_t LocalChannel::receive(dist_net_message_t* messages, std::uint32_t c
     if (copy_blocks_ != nullptr) ++done_;
   }
   if (taken != 0) {
-    polls_empty_ = 0;
     if (copy_blocks_ != nullptr) publish_returns();
     return static_cast<std::int32_t>(taken);
   }
   ring_for_returns();
-  if (++polls_empty_ % kPollsPerLook == 0) is_alive();
-  return is_broken_ ? fail(DIST_NET_DISCONNECTED) : 0;
+  // The other end may have sent its last message since the loop above.
+  return can_receive() || has_message() ? 0 : fail(DIST_NET_DISCONNECTED);
 }
 
 // The message of this index may be overwritten. Does nothing if it is not held.
@@ -341,12 +346,15 @@ void LocalChannel::release(const dist_net_message_t* messages, std::uint32_t cou
 
 // --- Waiting -------------------------------------------------------------------------------------
 
-bool LocalChannel::is_ready() {
+bool LocalChannel::has_message() const {
   const host::PairDescriptor& descriptor = in_->descriptors[head_ % kPairRing];
   const std::uint64_t what = descriptor.what.load(std::memory_order_acquire);
   // A program that holds the whole ring finds an old descriptor there, and no message (receive()).
-  const bool has_message = host::high_of(what) == lap_of(head_) && head_ - done_ < kPairRing;
-  if (is_broken_ || has_message) return true;
+  return host::high_of(what) == lap_of(head_) && head_ - done_ < kPairRing;
+}
+
+bool LocalChannel::is_ready() {
+  if (has_message() || !can_receive()) return true;
   if (!wants_room_) return false;
   const host::PairReturn& entry = out_->early[early_head_ % kPairRing];
   return host::high_of(entry.what.load(std::memory_order_acquire)) == lap_of(early_head_) ||
@@ -362,7 +370,7 @@ void LocalChannel::arm() {
 void LocalChannel::disarm() {
   in_->receiver_sleep.fetch_and(~host::kPairAsleep, std::memory_order_relaxed);
   out_->sender_sleep.fetch_and(~host::kPairAsleep, std::memory_order_relaxed);
-  is_alive();
+  if (!is_broken_ && !host::clear_bell(bell())) is_broken_ = true;
 }
 
 }  // namespace ringroad::client

@@ -5,6 +5,7 @@
 // in is read once and checked, and the first descriptor or return that cannot be disconnects.
 #pragma once
 
+#include <atomic>
 #include <bitset>
 #include <cstdint>
 #include <memory>
@@ -13,6 +14,7 @@
 
 #include "dataplane/client/attachment.h"
 #include "dataplane/client/dist_net.h"
+#include "dataplane/client/hang_up_check.h"
 #include "dataplane/host/block_allocator.h"
 #include "dataplane/host/pair_layout.h"
 
@@ -68,7 +70,9 @@ class LocalChannel {
   dist_net_error_t refuse();
   std::uint32_t claim_blocks(std::size_t size, dist_net_claim_t* claims, std::uint32_t count);
   std::uint32_t check_claims(const dist_net_claim_t* claims, std::uint32_t count);
-  bool is_alive();
+  bool can_send();
+  bool can_receive();
+  bool has_message() const;
   void ring_if_asleep(std::atomic<std::uint32_t>& sleep);
   std::uint32_t copy_out(const std::byte* from, std::uint32_t length);
   void finish(std::uint32_t index);
@@ -81,8 +85,8 @@ class LocalChannel {
   host::PairDirection* in_;
   std::byte* out_arena_;
   const std::byte* in_arena_;
-  bool is_broken_ = false;
-  bool fences_;  // the kernel issues fences for others, here too
+  std::atomic<bool> is_broken_{false};  // set by the thread of either direction
+  bool fences_;                         // the kernel issues fences for others, here too
 
   // Sending. Invariant: recycled_ <= released_ <= tail_ <= recycled_ + kPairRing, counting freely;
   // the records from recycled_ to tail_ have blocks, but for those that came back early.
@@ -90,13 +94,14 @@ class LocalChannel {
   std::vector<Record> records_;
   std::uint32_t tail_ = 0, released_ = 0, recycled_ = 0, early_head_ = 0;
   std::uint32_t sends_unlooked_ = 0, bytes_unlooked_ = 0;  // since the last look at returns
-  std::uint32_t refusals_ = 0;
+  HangUpCheck receiver_check_;
   bool wants_room_ = false;
 
   // Receiving. Invariant: done_ <= head_ <= done_ + kPairRing; all before done_ was released, and
   // of what comes after, what is_early_ says.
   std::uint32_t head_ = 0, done_ = 0, early_tail_ = 0, early_count_ = 0;
-  std::uint32_t done_published_ = 0, returns_unrung_ = 0, polls_empty_ = 0;
+  std::uint32_t done_published_ = 0, returns_unrung_ = 0;
+  HangUpCheck sender_check_;
   std::bitset<host::kPairRing> is_early_;
   std::vector<std::byte> copies_;  // not by reference: our own memory for payloads
   std::unique_ptr<host::BlockAllocator> copy_blocks_;

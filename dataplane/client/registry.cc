@@ -113,7 +113,7 @@ void dist_registry::drive_writes(Nanos until, const std::function<bool()>& is_do
 std::uint32_t dist_registry::poll_writes(std::span<dist_registry_write_t> writes,
                                          std::uint32_t wait_ms) {
   drive_writes(monotonic_now() + milliseconds(wait_ms), [this] { return !ended_writes_.empty(); });
-  // Without a wait, nothing else notices a killed node soon.
+  // So the next call knows of a killed node, though this one has not waited.
   if (ended_writes_.empty() && context_->is_attached()) context_->check_alive();
   const auto count = static_cast<std::uint32_t>(std::min(writes.size(), ended_writes_.size()));
   std::copy_n(ended_writes_.begin(), count, writes.begin());

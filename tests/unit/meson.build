@@ -109,8 +109,8 @@ unit_programs = {
     'sources': ['../../consensus/machine/answer.cc', '../../dataplane/client/base64.cc'],
     'tests': {
       'host-application': ['host', ['application', 'lane_rings', 'turns']],
-      'host-client': ['host', ['batch', 'client_attach', 'client_fork', 'client', 'client_wait',
-        'local', 'options']],
+      'host-client': ['host', ['batch', 'client_attach', 'client_crash', 'client_fork', 'client',
+        'client_wait', 'local', 'options', 'spin_lock']],
       'host-control': ['host', ['control']],
       'host-hostile': ['host', ['hostile']],
       'host-service': ['host', ['service']],

@@ -469,12 +469,12 @@ TEST_P(LocalHostile, ASegmentFullOfRandomWordsDisconnectsOrGoesOn) {
 
 TEST_P(LocalHostile, AnOtherEndThatIsGoneIsNoticedByWhoPolls) {
   Pair pair{GetParam()};
-  pair.bell.reset();
-  pair.out->receiver_sleep.store(kPairAsleep);  // a bell nobody has
   pair.send(1);
-  std::int32_t got = 0;
-  for (std::uint32_t polls = 0; polls < 100'000 && got == 0; ++polls) got = pair.receive();
-  EXPECT_EQ(got, DIST_NET_DISCONNECTED);
+  pair.bell.reset();
+  pair.out->receiver_sleep.store(kPairAsleep);
+  ASSERT_EQ(pair.claim(64), 1);
+  pair.commit();  // rings a bell that nobody has, unless a check is due
+  EXPECT_EQ(pair.receive(), DIST_NET_DISCONNECTED);
 }
 
 INSTANTIATE_TEST_SUITE_P(Ends, LocalHostile,
