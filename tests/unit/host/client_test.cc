@@ -330,6 +330,25 @@ TEST_F(StalledPeers, AtTheirLimitOfBytesAreWaitedForOnlyByASenderThatMayWait) {
   }
 }
 
+TEST_F(StalledPeers, WhoseReaderIsStoppedAreNotWaitedForByABroadcast) {
+  node.pause();  // the test polls the node
+  node.node.peer(2).answers = true;
+  node.node.peer(2).outcome = static_cast<int>(returned_by(0));
+  while (client.send(2, 1, "unread") == DIST_NET_SUCCESS) node.node.poll(seconds(1));
+  ASSERT_EQ(dist_net_error_details().reason, DIST_NET_REASON_RECEIVER);
+  const auto refusals = [&] {
+    dist_net_statistics_t statistics{};
+    EXPECT_EQ(dist_net_get_statistics(client, &statistics), DIST_NET_SUCCESS);
+    return statistics.would_block;
+  };
+  const std::uint64_t before = refusals();
+  dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, "news", 4, 0};
+  ASSERT_EQ(dist_net_send_within(client, &message, 1, 60'000'000), 1U);
+  EXPECT_EQ(dist_net_accepted_nodes(), 0b1100U);
+  EXPECT_EQ(dist_net_error_details().reason, DIST_NET_REASON_RECEIVER);
+  EXPECT_EQ(refusals() - before, 1U) << "each try counts, and the first one skips node 2";
+}
+
 TEST_F(StalledPeers, WakeAWaitingThreadAfterThePause) {
   broadcast_until_refused();
   while (client.send(DIST_NET_BROADCAST, 1, "news") != DIST_NET_SUCCESS) {
