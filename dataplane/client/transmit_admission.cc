@@ -237,9 +237,7 @@ dist_net_error_t TransmitHalf::check_room(const dist_net_outgoing_t& message, st
   const auto refuse = [&](dist_net_reason_t reason, std::uint32_t used, std::uint32_t limit) {
     return would_block({DIST_NET_WOULD_BLOCK, reason, 0, message.priority, used, limit});
   };
-  if (tail_ - head_seen_ == host::kTransmitRing) {
-    head_seen_ = control_.dataplane.transmit_head.load(std::memory_order_acquire);
-  }
+  if (tail_ - head_seen_ == host::kTransmitRing) read_head();
   if (tail_ - head_seen_ >= host::kTransmitRing) {
     return refuse(DIST_NET_REASON_RING, host::kTransmitRing, host::kTransmitRing);
   }

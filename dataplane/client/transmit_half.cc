@@ -417,12 +417,13 @@ void TransmitHalf::write(dist_net_outgoing_t& message, const Route& route, std::
   statistics_.messages_sent += messages;
   statistics_.bytes_sent += std::uint64_t{length} * messages;
   // A broadcast's quota for a peer comes back with that peer's outcome. A message to a service
-  // counts for each node that may get it, until it ends.
+  // counts for each node that may get it, until read_head() sees the choice.
   const host::Quota share{1, BlockAllocator::block_bytes(length)};
   if (is_to_node) charge(to, message.priority, share);
   for (std::uint64_t left = route.peers; left != 0; left &= left - 1) {
     charge(static_cast<std::uint16_t>(std::countr_zero(left) + 1), message.priority, share);
   }
+  if (route.is_to_service && unchosen_++ == 0) unchosen_from_ = tail_;
   if (!is_to_node) masks_[tail_ % host::kTransmitRing] = route.peers;
   const bool is_broadcast = !is_to_node && !route.is_to_service;
   if (is_broadcast) note_accepted_nodes(route.peers);

@@ -58,14 +58,15 @@ class TransmitHalf {
   // Publishes all messages since the last flush to the dataplane, and wakes it.
   void flush();
 
-  // Reads what ended since. Returns whether anything did.
+  // Reads what ended since, and which nodes were chosen. Returns whether anything was given back.
   bool drain();
   bool has_completions() const;
   bool owes_outcomes() const { return outcomes_owed_ != 0; }
   // Whether outcomes wait to be taken that came since the last time it said so.
   bool has_new_outcomes();
   // After a refusal and a flush: whether the refused message may be accepted now. When it says no,
-  // the dataplane will count a change as soon as a ring that was full has room.
+  // the dataplane will count a change as soon as a ring that was full has room, and when it has
+  // chosen the nodes of all messages to services.
   bool finds_room();
   std::uint32_t take_outcomes(dist_net_outcome_report_t* reports, std::uint32_t count);
   // The attachment is lost: everything without outcome ends as unknown.
@@ -102,7 +103,7 @@ class TransmitHalf {
   static_assert(sizeof(Record) == 16);
   struct Asked {
     std::uint64_t token;  // with DIST_NET_WANT_OUTCOME; of a batch: its messages without outcome
-    std::uint64_t peers;  // of a broadcast: not heard of yet; to a service: its nodes
+    std::uint64_t peers;  // of a broadcast: not heard of yet; to a service: the nodes charged
   };
   // Messages sent together: their blocks' cache lines come over from the dataplane's core together.
   static constexpr std::uint32_t kRun = 32;
@@ -167,6 +168,7 @@ class TransmitHalf {
   void stamp();
   void write(dist_net_outgoing_t& message, const Route& route, std::uint32_t offset,
              std::uint32_t block_bytes);
+  bool read_head();
   void end(const host::Completion& completion, std::uint32_t index);
   void end_run(const host::Completion& completion);
   void end_untaken();
@@ -193,6 +195,8 @@ class TransmitHalf {
   std::uint32_t arena_bytes_;
 
   std::uint32_t tail_ = 0, shown_tail_ = 0, head_seen_ = 0, completion_head_ = 0;
+  // Messages to services from head_seen_ on, and a place in the ring that none of them is before.
+  std::uint32_t unchosen_ = 0, unchosen_from_ = 0;
   std::uint32_t units_ = 0;
   std::uint32_t block_bytes_ = 0;  // of records in use
   host::BlockAllocator blocks_;

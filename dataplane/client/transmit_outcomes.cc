@@ -29,9 +29,39 @@ bool TransmitHalf::has_completions() const {
          control_.application.completion_head.load(std::memory_order_relaxed);
 }
 
+// Sees how far the dataplane has taken descriptors. A message to a service among them now counts
+// for the chosen node alone, so a stalled node's messages fill no other node's quota. Returns
+// whether a quota got room.
+bool TransmitHalf::read_head() {
+  head_seen_ = control_.dataplane.transmit_head.load(std::memory_order_acquire);
+  if (unchosen_ == 0 || tail_ - unchosen_from_ <= tail_ - head_seen_) return false;
+  // Locals, because the compiler must assume that each refund changes any member.
+  const std::uint32_t head = head_seen_;
+  std::uint32_t unchosen = unchosen_;
+  std::uint64_t refunded = 0;
+  for (std::uint32_t at = unchosen_from_; at != head && unchosen != 0; ++at) {
+    const host::TransmitDescriptor sent = ring_[at % host::kTransmitRing];
+    if (sent.to != host::kToOneOf) continue;
+    --unchosen;
+    const std::uint64_t others = asked_[sent.token].peers & ~masks_[at % host::kTransmitRing];
+    asked_[sent.token].peers ^= others;
+    refunded |= others;
+    const host::Quota share{1, host::BlockAllocator::block_bytes(sent.length)};
+    const std::uint32_t priority = sent.options & host::kTransmitPriority;
+    for (std::uint64_t left = others; left != 0; left &= left - 1) {
+      refund(static_cast<std::uint16_t>(std::countr_zero(left) + 1), priority, share);
+    }
+  }
+  unchosen_ = unchosen;
+  unchosen_from_ = head;
+  return refunded != 0;
+}
+
 bool TransmitHalf::drain() {
   const std::uint32_t tail = control_.dataplane.completion_tail.load(std::memory_order_acquire);
-  if (tail == completion_head_) return false;
+  // The dataplane publishes its head first, so each choice is read before its record is freed.
+  const bool has_refunded = unchosen_ != 0 && read_head();
+  if (tail == completion_head_) return has_refunded;
   for (; completion_head_ != tail; ++completion_head_) {
     const host::Completion& completion = completions_[completion_head_ % host::kCompletionRing];
     end_run(completion);
@@ -56,13 +86,19 @@ void TransmitHalf::sort_free_records() {
 }
 
 bool TransmitHalf::finds_room() {
+  const auto is_ring_full = [this] { return tail_ - head_seen_ >= host::kTransmitRing; };
+  const bool was_ring_full = is_ring_full();
   bool has_room = drain();
-  if (tail_ - head_seen_ >= host::kTransmitRing) {
-    // Pairs with the dataplane's between showing its head and looking whether our ring was full.
+  if (is_ring_full() || (!has_room && unchosen_ != 0)) {
+    std::atomic<std::uint32_t>& awaited = control_.application.awaited_head;
+    if (unchosen_ != 0 && awaited.load(std::memory_order_relaxed) != tail_) {
+      awaited.store(tail_, std::memory_order_relaxed);
+    }
+    // Pairs with the dataplane's between showing its head and looking whether we wait for that.
     host::full_fence();
-    head_seen_ = control_.dataplane.transmit_head.load(std::memory_order_acquire);
-    has_room = has_room || tail_ - head_seen_ < host::kTransmitRing;
+    has_room = read_head() || has_room;
   }
+  has_room = has_room || (was_ring_full && !is_ring_full());
   // The call tries again, and only its last refusal counts.
   if (has_room && dist_net_error_details().error == DIST_NET_WOULD_BLOCK) --statistics_.would_block;
   return has_room;

@@ -179,6 +179,8 @@ bool Application::take(Descriptor& descriptor, Sender& sender) {
       refuse(descriptor, SendResult::kNotConnected);
       return true;
     }
+    // Lets the library refund the quotas of the other nodes.
+    transmit_masks_[transmit_head_ % kTransmitRing] = std::uint64_t{1} << (descriptor.to - 1);
   }
   const bool is_known =
       descriptor.to >= 1 && descriptor.to <= kNodesMax &&

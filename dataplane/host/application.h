@@ -17,8 +17,8 @@
 // is told about.
 //
 // publish() costs a few compares when nothing changed. It wakes the program for all events that it
-// can wait for: deliveries, completions (also refusals in poll()), changes of peers, and room in a
-// ring that was full.
+// can wait for: deliveries, completions (also refusals in poll()), changes of peers, room in a
+// ring that was full, and choices of nodes that a refused sender awaits.
 //
 // Invariants: units in use + free units = kTransmitUnits. Unread completions + those still owed
 // never exceed kCompletionRing.
@@ -233,7 +233,7 @@ class Application final : public Endpoint, public RingReader {
   SharedSegment segment_;
   ChannelControl* control_;
   const TransmitDescriptor* transmit_ring_;
-  const std::uint64_t* transmit_masks_;
+  std::uint64_t* transmit_masks_;
   Completion* completion_ring_;
   const std::byte* transmit_arena_;
 

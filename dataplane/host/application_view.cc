@@ -110,20 +110,23 @@ void Application::publish() {
   shown_transmit_head_ = transmit_head_;
   shown_completion_tail_ = completion_tail_;
   receiving_.publish();
-  // Pairs with the application's fences: between filling its ring and looking at the head once
-  // more, and between setting its flag and looking at everything again.
+  // Pairs with the application's fences: between filling its ring or awaiting a head and looking at
+  // the head once more, and between setting its flag and looking at everything again.
   full_fence();
+  const ApplicationIndices& written = control().application;
   const bool was_full =
       has_taken &&
-      control().application.transmit_tail.load(std::memory_order_relaxed) - head_before >=
-          kTransmitRing;
-  const bool is_changed = state_changed_ || was_full;
+      written.transmit_tail.load(std::memory_order_relaxed) - head_before >= kTransmitRing;
+  const bool was_awaited =
+      has_taken && transmit_head_ - written.awaited_head.load(std::memory_order_relaxed) <
+                       transmit_head_ - head_before;
+  const bool is_changed = state_changed_ || was_full || was_awaited;
   state_changed_ = false;
   if (is_changed) {
     shown.changes.store(++changes_, std::memory_order_release);
     full_fence();
   }
-  // Nobody waits for descriptors taken from a ring that had room.
+  // Nobody waits for other descriptors to be taken.
   if (has_news || is_changed) wake();
 }
 

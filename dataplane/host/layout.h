@@ -3,7 +3,7 @@
 //
 //   offset 0        ChannelControl: indices, sleep flags, advisory states
 //   then            transmit descriptors   application -> dataplane
-//                   masks of nodes         application -> dataplane (one beside each of them)
+//                   masks of nodes         application -> dataplane (one beside each; see kToOneOf)
 //                   completions            dataplane -> application
 //                   receive descriptors    dataplane -> application
 //                   returns                application -> dataplane (slots of read messages)
@@ -49,7 +49,9 @@ static_assert(sizeof(TransmitDescriptor) == 16);
 // To all the nodes of a mask (bit n stands for node n + 1), which lies at the descriptor's place in
 // the ring of masks.
 inline constexpr std::uint8_t kToPeers = 0xff;
-// To one of them, which the dataplane chooses. Older dataplanes know no such node.
+// To one of them, which the dataplane chooses. Older dataplanes know no such node. The dataplane
+// reduces the mask to its choice before it publishes a head beyond the descriptor. Releases up to
+// 0.4.0 leave the mask as it is.
 inline constexpr std::uint8_t kToOneOf = 0xfe;
 static_assert(kNodesMax < kToOneOf);
 
@@ -141,6 +143,9 @@ struct alignas(kCacheLineBytes) ApplicationIndices {
   std::atomic<std::uint32_t> transmit_tail;
   std::atomic<std::uint32_t> completion_head;
   std::atomic<std::uint32_t> return_tail;
+  // The dataplane counts a change when its transmit head reaches this value. A refused sender sets
+  // it to wait for the choices of kToOneOf. Releases up to 0.4.0 neither write nor read it.
+  std::atomic<std::uint32_t> awaited_head;
 };
 
 struct alignas(kCacheLineBytes) DataplaneIndices {
@@ -148,8 +153,8 @@ struct alignas(kCacheLineBytes) DataplaneIndices {
   std::atomic<std::uint32_t> completion_tail;
   std::atomic<std::uint32_t> receive_tail;
   // Counts changes that no ring shows: states of `peers` that changed, and transmit descriptors
-  // taken from a ring that was full. A program that waits remembers it at each return, and so
-  // misses none that came between its look and its sleep.
+  // taken from a ring that was full, or up to `awaited_head`. A program that waits remembers it at
+  // each return, and so misses none that came between its look and its sleep.
   std::atomic<std::uint32_t> changes;
   // The configured peers (bit n: node n + 1). They may come and go while the node runs.
   std::atomic<std::uint64_t> peers;

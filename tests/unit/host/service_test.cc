@@ -78,15 +78,19 @@ TEST(NodeChooser, FollowsTheTableOnceThereIsOne) {
   EXPECT_EQ(chooser.choose(0b100), 0) << "it shall get no work";
 }
 
-// One case, since a process has one balancing table.
-TEST(Service, GetsItsMessagesOnTheNodesThatAreFitForThem) {
+// The library keeps the first table of its process. All cases publish the same service.
+struct Service : testing::Test {
   std::unique_ptr<PublishedTable> table;
-  NodeThread node{{NodeId{2}, NodeId{3}}, [&](HostServerConfig& config) {
+  NodeThread node{{NodeId{2}, NodeId{3}}, [this](HostServerConfig& config) {
                     table = std::make_unique<PublishedTable>(balance_file(config.socket));
                     const auto directory = std::filesystem::path{config.socket}.parent_path();
                     ::setenv("RINGROAD_RUNTIME_DIR", directory.c_str(), 1);
                   }};
   Client client{node.socket};
+};
+
+// The first case, since it begins before load_balancer_init().
+TEST_F(Service, GetsItsMessagesOnTheNodesThatAreFitForThem) {
   const auto is_connected = [&](raft_node_id_t id) { return dist_net_is_connected(client, id); };
   ASSERT_TRUE(eventually([&] { return is_connected(2) && is_connected(3); }));
 
@@ -134,8 +138,78 @@ TEST(Service, GetsItsMessagesOnTheNodesThatAreFitForThem) {
   EXPECT_EQ(statistics.delivered, 30u);
 }
 
+// Node 3 gives no outcomes, as when its program hangs or it is cut off. The test polls the node.
+struct StalledService : Service {
+  void SetUp() override {
+    ASSERT_EQ(load_balancer_init(), DIST_NET_SUCCESS) << dist_net_last_error();
+    node.pause();
+    node.node.peer(3).answers = false;
+    poll();  // publishes the changes of attaching, which would wake the program later
+  }
+  void TearDown() override { node.stop(); }
+  void poll() { node.node.poll(monotonic_now()); }
+  // Returns how many messages were accepted before the first refusal, up to `count`.
+  std::uint32_t send_many(raft_node_id_t to, std::size_t size, std::uint32_t count) {
+    const std::string payload(size, 'x');
+    std::uint32_t sent = 0;
+    while (sent < count && client.send(to, 7, payload) == DIST_NET_SUCCESS) {
+      if (++sent % 10 == 0) poll();
+    }
+    poll();
+    return sent;
+  }
+  dist_net_statistics_t statistics() {
+    dist_net_statistics_t counted{};
+    EXPECT_EQ(dist_net_get_statistics(client, &counted), DIST_NET_SUCCESS);
+    return counted;
+  }
+  // `quota`: how many messages of that size one node may have.
+  void expect_room_at_node_2(std::size_t size, std::uint32_t quota) {
+    constexpr std::uint32_t kMany = 3 * kTransmitUnits;
+    ASSERT_EQ(send_many(service, size, kMany), kMany) << dist_net_last_error();
+    ASSERT_EQ(send_many(2, size, kMany), kMany) << dist_net_last_error();
+    EXPECT_GE(statistics().delivered, 2 * kMany - quota);
+    EXPECT_EQ(statistics().refused_late, 0u);
+
+    node.node.peer(3).answers = true;
+    poll();
+    EXPECT_EQ(statistics().delivered, 2 * kMany);
+    node.node.peer(2).answers = false;
+    EXPECT_EQ(send_many(2, size, kMany), quota) << "each charge was refunded once";
+  }
+
+  const raft_node_id_t service = load_balancer_service("thumbnails");
+};
+
+TEST_F(StalledService, LeavesAHealthyNodeItsQuotaOfMessages) { expect_room_at_node_2(8, 2'048); }
+
+TEST_F(StalledService, LeavesAHealthyNodeItsQuotaOfBytes) { expect_room_at_node_2(4'096, 128); }
+
+TEST_F(StalledService, WakesARefusedSenderWhenItsNodesAreChosen) {
+  node.node.peer(2).answers = false;
+  const std::string payload(4'096, 'x');
+  while (client.send(service, 7, payload) == DIST_NET_SUCCESS) continue;
+  ASSERT_EQ(dist_net_error_details().reason, DIST_NET_REASON_QUOTA_BYTES);
+  while (!dist_net_arm(client)) dist_net_disarm(client);
+  poll();
+  pollfd events{dist_net_event_fd(client), POLLIN, 0};
+  EXPECT_EQ(::poll(&events, 1, 0), 1) << "no message has ended, but there is room";
+  dist_net_disarm(client);
+  EXPECT_EQ(client.send(service, 7, payload), DIST_NET_SUCCESS) << dist_net_last_error();
+}
+
+TEST_F(StalledService, DoesNotWakeASenderThatWasNotRefused) {
+  node.node.peer(2).answers = false;
+  ASSERT_EQ(client.send(service, 7, "x"), DIST_NET_SUCCESS);
+  while (!dist_net_arm(client)) dist_net_disarm(client);
+  poll();
+  pollfd events{dist_net_event_fd(client), POLLIN, 0};
+  EXPECT_EQ(::poll(&events, 1, 0), 0);
+  dist_net_disarm(client);
+}
+
 // A program that asks for more than there is harms nobody.
-TEST(Service, OfNodesThatDoNotExistGetsNothing) {
+TEST(NodeChooser, ChoosesNoNodeThatDoesNotExist) {
   const TemporaryDirectory directory;
   PublishedTable table(directory / "node-1-balance");
   table.nodes.usable = ~std::uint64_t{0};
