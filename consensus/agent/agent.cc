@@ -66,8 +66,12 @@ Agent::Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live)
     : last_call(line->draw() >> 24),
       last_job(kJobIdsFirst + line->draw() % kJobIdsDrawn),
       owned_line_(std::move(line)),
-      directory_(line_, [this](std::string_view key, const Address& address,
-                               bool came) { on_directory(key, address, came); }),
+      directory_(
+          line_,
+          [this](std::string_view key, const Address& address, bool came) {
+            on_directory(key, address, came);
+          },
+          [this] { on_synced(); }),
       presence_(line_, std::move(name), time_to_live, [this] {
         for (const auto& source : sources) source->on_named();
       }) {
@@ -135,6 +139,7 @@ MessagePointer Agent::make_event(std::shared_ptr<const LiveNote> note, const Liv
       .sender = note->sender.c_str(),
       .headers = {event.headers.data(), event.headers.size()},
       .last_error = ""};
+  message->sync = note->sync;
   message->note = std::move(note);
   return message;
 }
@@ -145,7 +150,8 @@ void Agent::recycle(MessagePointer message) {
   }
   if (message->note == nullptr) static_cast<MessageState&>(*message) = {};
   message->note.reset();
-  message->source.reset();  // a live event has only this, and a weight that push() sets
+  message->source.reset();  // a live event has only these, and a weight that push() sets
+  message->sync = 0;
   spare_messages_.push_back(std::move(message));
 }
 
@@ -210,6 +216,10 @@ void Agent::on_directory(std::string_view key, const Address& address, bool came
     open.service->on_withdrawn(*open.message, Note::Type::kNotServed);
   }
   for (const auto& source : sources) source->on_directory(key, address, came);
+}
+
+void Agent::on_synced() {
+  for (const auto& source : sources) source->on_synced();
 }
 
 void Agent::on_outcome(std::uint64_t token, dist_net_outcome_t outcome) {

@@ -27,6 +27,7 @@ struct LiveNote {
   Address from;
   std::string sender;
   Buffer events;
+  Directory::Sync sync = 0;
   std::forward_list<std::string> topics = {};  // with the zero that a message's name needs
 
   std::size_t weight() const { return sizeof(LiveNote) + sender.size() + events.size(); }
@@ -52,6 +53,7 @@ struct Failure {
 struct MessageState {
   std::shared_ptr<Source> source;  // once the program has it
   machine::StreamId stream;
+  Directory::Sync sync = 0;  // the program gets it when that is over
   // Of calls and jobs.
   mutable bool is_answered = false;
   Address caller;
@@ -138,6 +140,7 @@ class Source : public std::enable_shared_from_this<Source> {
   // What the agent tells all open sources.
   virtual void on_named() {}
   virtual void on_directory(std::string_view /*key*/, const Address& /*address*/, bool /*came*/) {}
+  virtual void on_synced();
   // And what it tells the one that is meant.
   virtual void on_note(const Address& /*from*/, const Note& /*note*/) {}
   virtual void on_outcome(dist_net_outcome_t /*outcome*/) {}
@@ -182,6 +185,8 @@ class Source : public std::enable_shared_from_this<Source> {
   std::deque<std::unique_ptr<Message>> queue_, unfinished_;
 
  private:
+  // next() need not wait. The first message may be held until the directory has caught up.
+  bool is_ready() const;
   void make_ready(MessagePointer message, bool is_whole);
   void finish_entries();
   void read_pieces();
@@ -193,6 +198,7 @@ class Source : public std::enable_shared_from_this<Source> {
   dist_agent_error_t end_ = DIST_AGENT_OK;
   std::string why_;
   bool is_closed_ = false, is_reading_pieces_ = false;
+  Directory::Sync last_sync_ = 0;  // of its messages, until it is over
   std::size_t large_ready_ = 0, waiters_ = 0;
   std::uint64_t lost_ = 0;  // entries since the last one that was ready
   std::function<void()> on_ready_;
@@ -290,6 +296,8 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   std::set<std::shared_ptr<Source>> closing_inboxes;
   std::uint64_t last_call = 0, last_job = 0;
   std::uint32_t claims = 0;
+  // Of its callers. Its own calls pass it on, since it may call for them.
+  RecentRevision callers_revision;
 
   std::set<std::pair<std::uint32_t, Hearer*>> hearers;  // by their type
 
@@ -303,6 +311,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   void on_rights() override { presence_.on_rights(); }
   MessagePointer spare_message();
   void on_directory(std::string_view key, const Address& address, bool came);
+  void on_synced();
   void on_note_to_service(const Address& caller, const Note& note);
   void answer_whether_arrived(const Address& caller, const Note& question);
 
@@ -313,7 +322,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   Presence presence_;
   Appenders appenders_{line_};
   ReliableSender reliable_sender_{line_};
-  LivePublisher live_{line_, directory_, presence_.name()};
+  LivePublisher live_{line_, directory_, presence_};
   std::vector<MessagePointer> spare_messages_;
 };
 

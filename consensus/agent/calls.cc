@@ -109,7 +109,7 @@ class Call final : public Source {
     agent().calls[number_] = this;
     const auto time_out = [this] {
       set_queued(false);
-      if ((has_lost_link_ || unattached_since_ != kNever) && callee_.first.empty())
+      if ((has_lost_link_ || unattached_since_ != kNever || has_synced_) && callee_.first.empty())
         return end(DIST_AGENT_NO_RECEIVER, nobody());
       end(DIST_AGENT_TIMEOUT, name_ + " did not reply in time");
     };
@@ -139,7 +139,10 @@ class Call final : public Source {
     const dist_agent_kind_t kind = note.type == Note::Type::kPart    ? DIST_AGENT_PART
                                    : note.type == Note::Type::kReply ? DIST_AGENT_REPLY
                                                                      : DIST_AGENT_FAILURE;
-    on_part(agent().make_message(kind, name_, text_in(note.sender), note.data), note);
+    MessagePointer part = agent().make_message(kind, name_, text_in(note.sender), note.data);
+    const Nanos revision = std::max(note.time_left - ReliableSender::kRetryTime, Nanos{});
+    part->sync = agent().directory().sync_for_note(static_cast<std::uint32_t>(revision.count));
+    on_part(std::move(part), note);
   }
 
   void on_outcome(dist_net_outcome_t outcome) override {
@@ -158,6 +161,13 @@ class Call final : public Source {
       if (call->callee_.second != address) return;
       call->fail_with("the agent is gone, and the call may have been done");
     });
+  }
+
+  void on_synced() override {
+    Source::on_synced();
+    if (sync_ == 0 || !agent().directory().is_over(sync_)) return;
+    sync_ = 0;
+    send();
   }
 
   std::string nobody() const {
@@ -226,14 +236,21 @@ class Call final : public Source {
         tried_.clear();
         return agent().line().later(Line::kRetryPause, [call = self<Call>()] { call->send(); });
       }
+      // The copy of the directory may still have a former server in place of the new one.
+      if (!callee && !std::exchange(has_synced_, true)) sync_ = agent().directory().begin_sync();
+      if (sync_ != 0) return;
       if (!callee) return end(DIST_AGENT_NO_RECEIVER, nobody());
       const Nanos now = agent().line().now();
+      RecentRevision recent;
+      recent.raise(agent().callers_revision.at(now), now);
+      recent.raise(agent().presence().recent_revision(now), now);
       dist_net_error_t error = DIST_NET_WOULD_BLOCK;
       if (agent().line().courier().room(callee->second, now) == Room::kFree) {
         error = agent().line().send(
             callee->second,
             agent().encode_note({.number = number_,
                                  .time_left = std::max(deadline_ - now, Nanos{}),
+                                 .part = recent.at(now),
                                  .name = bytes_in(name_),
                                  .data = data_}),
             number_);
@@ -325,6 +342,8 @@ class Call final : public Source {
   std::uint32_t parts_ = 0;
   std::map<std::uint32_t, MessagePointer> early_;  // parts behind a missing one
   std::size_t early_bytes_ = 0;
+  Directory::Sync sync_ = 0;  // that it waits for
+  bool has_synced_ = false;
   bool is_queued_ = false, is_answered_ = false, has_lost_link_ = false, has_arrived_ = false;
 };
 

@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::int64_t kRenewalsInLease = 4;
 constexpr std::size_t kKeysUnderWay = 64;
+// Longer than an election. Calls and live events must go on without a leader.
+constexpr Nanos kSyncPatience = milliseconds(500);
 
 bool is_refusal(dist_registry_error_t error) {
   return error == DIST_REGISTRY_NO_ROOM || error == DIST_REGISTRY_DENIED;
@@ -40,13 +42,71 @@ void Directory::start() {
 dist_agent_error_t Directory::sync(Nanos deadline) {
   const std::uint64_t wanted = ++syncs_wanted_;
   if (wanted == 1) list(std::string(kAgentKeys));
-  if (waiting_ != 0) {
-    line_.forget(std::exchange(waiting_, 0));
-    watch();
-  }
+  stop_waiting();
   const auto error = line_.wait(synced_, deadline, [&] { return syncs_done_ >= wanted; });
   if (error != DIST_AGENT_TIMEOUT) return error;
   return fail(error, "the cluster did not tell in time who is there; next: ringroad raft status");
+}
+
+Directory::Sync Directory::begin_sync() {
+  if (syncs_overdue_ > syncs_done_) return 0;
+  start();
+  ++syncs_wanted_;
+  stop_waiting();
+  limit_syncs();
+  return syncs_wanted_;
+}
+
+Directory::Sync Directory::sync_for_note(std::uint32_t revision) {
+  if (revision == 0 || !is_publishing_) return 0;
+  const auto own = static_cast<std::uint32_t>(next_.number - 1);
+  const bool is_listed = syncs_done_ != 0 && next_.number != 0;
+  return is_listed && !RecentRevision::is_later(revision, own) ? 0 : begin_sync();
+}
+
+Directory::Sync Directory::sync_for_entry() {
+  const bool is_current = syncs_done_ != 0 && line_.revision().value < next_.number;
+  if (!is_publishing_ || is_current || syncs_overdue_ > syncs_done_) return 0;
+  ++syncs_wanted_;
+  probe();
+  limit_syncs();
+  return syncs_wanted_;
+}
+
+// Most revisions change other keys. The agent's own node can tell that, while the watch waits on.
+// A watch that does not wait ends the syncs by itself.
+void Directory::probe() {
+  if (waiting_ == 0 || std::exchange(probed_, waiting_) == waiting_) return;
+  RegistryQuestion question = changes();
+  question.consistency = DIST_REGISTRY_STALE;
+  line_.ask(question, [this, tag = waiting_, syncs = syncs_wanted_,
+                       revision = line_.revision()](const RegistryEnd& end) {
+    if (tag != waiting_) return;
+    probed_ = 0;
+    if (end.error != DIST_REGISTRY_OK) return stop_waiting();
+    const machine::AnswerReader reader = end.reader();
+    if (reader.answer().count != 0 || reader.next().number <= revision.value) return stop_waiting();
+    next_ = reader.next();
+    end_syncs(syncs);
+    if (syncs_done_ < syncs_wanted_) probe();
+  });
+}
+
+void Directory::limit_syncs() {
+  if (is_over(syncs_wanted_) || std::exchange(has_sync_timer_, true)) return;
+  line_.later(kSyncPatience + line_.write_time() * 2, [this, syncs = syncs_wanted_] {
+    has_sync_timer_ = false;
+    if (syncs_done_ >= syncs) return limit_syncs();
+    syncs_overdue_ = syncs_wanted_;
+    on_synced_();
+  });
+}
+
+void Directory::end_syncs(Sync last) {
+  if (last <= syncs_done_) return;
+  syncs_done_ = last;
+  synced_.notify_all();
+  on_synced_();
 }
 
 void Directory::find_followers(std::string_view topic, std::vector<Address>& found) const {
@@ -88,8 +148,7 @@ void Directory::set(std::string_view key, std::optional<Address> address) {
 }
 
 void Directory::list(const std::string& from) {
-  const std::string end = end_of(std::string(kAgentKeys));
-  line_.ask({.request = {.kind = Kind::kRange, .key = bytes_in(from), .end = bytes_in(end)}},
+  line_.ask({.request = {.kind = Kind::kRange, .key = bytes_in(from), .end = bytes_in(keys_end_)}},
             [this](const RegistryEnd& ended) { on_page(ended); });
 }
 
@@ -115,15 +174,24 @@ void Directory::on_page(const RegistryEnd& end) {
   watch();
 }
 
+RegistryQuestion Directory::changes() const {
+  return {.request = {.kind = Kind::kWatch,
+                      .flags = machine::kOfRange,
+                      .key = bytes_in(kAgentKeys),
+                      .end = bytes_in(keys_end_),
+                      .revision = machine::Revision{next_.number},
+                      .skip = next_.skip}};
+}
+
+void Directory::stop_waiting() {
+  if (waiting_ == 0) return;
+  line_.forget(std::exchange(waiting_, 0));
+  watch();
+}
+
 void Directory::watch() {
   const bool waits = syncs_done_ == syncs_wanted_;
-  const std::string end = end_of(std::string(kAgentKeys));
-  RegistryQuestion question{.request = {.kind = Kind::kWatch,
-                                        .flags = machine::kOfRange,
-                                        .key = bytes_in(kAgentKeys),
-                                        .end = bytes_in(end),
-                                        .revision = machine::Revision{next_.number},
-                                        .skip = next_.skip}};
+  RegistryQuestion question = changes();
   if (waits) question.flags = host::kWaits;
   const std::uint64_t tag = line_.ask(
       question, [this, syncs = syncs_wanted_](const auto& ended) { on_events(ended, syncs); });
@@ -144,10 +212,7 @@ void Directory::on_events(const RegistryEnd& end, std::uint64_t syncs) {
     const bool is_put = event.type == machine::EventType::kPut;
     set(text_in(event.key.key), is_put ? address_in(text_in(event.key.value)) : std::nullopt);
   }
-  if (!reader.answer().more) {
-    syncs_done_ = syncs;
-    synced_.notify_all();
-  }
+  if (!reader.answer().more) end_syncs(syncs);
   watch();
 }
 
@@ -295,7 +360,10 @@ void Presence::write_key(const std::string& key) {
   const auto on_end = [this, key, puts, is_there, lease = lease_](const RegistryEnd& end) {
     const bool is_done = end.error == DIST_REGISTRY_OK || end.error == DIST_REGISTRY_NOT_FOUND;
     if (lease == lease_ && (is_done ? puts : is_there)) written_.insert(key);
-    if (puts && is_done) denied_.erase(key);
+    if (puts && is_done) {
+      denied_.erase(key);
+      last_put_ = std::max(last_put_, end.reader().answer().revision);
+    }
     if (puts && wanted_.contains(key) && end.error == DIST_REGISTRY_DENIED) {
       denied_.insert(key);
       to_write_.insert(key);
@@ -304,6 +372,7 @@ void Presence::write_key(const std::string& key) {
       still->second.refusal = is_done ? Reply{} : Reply::of(end);
     }
     changed_.notify_all();
+    if (on_written_) std::exchange(on_written_, nullptr)();
     if (end.error != DIST_REGISTRY_DENIED) to_write_.insert(key);
     line_.later(is_done ? Nanos{} : Line::kRetryPause, [this, key] {
       writing_.erase(key);
@@ -317,7 +386,9 @@ void Presence::want(const std::string& key, std::uint32_t type) {
   enter();
   denied_.erase(key);
   Wanted& wanted = wanted_[key];
-  wanted = {.count = wanted.count + 1, .type = type};
+  wanted = {.count = wanted.count + 1,
+            .type = type,
+            .since = wanted.count == 0 ? line_.now() : wanted.since};
   to_write_.insert(key);
   write_keys();
 }
@@ -327,7 +398,10 @@ dist_agent_error_t Presence::announce(const std::string& key, std::uint32_t type
   const Reply& refusal = wanted_.at(key).refusal;
   auto error = line_.wait(changed_, deadline,
                           [&] { return written_.contains(key) || is_refusal(refusal.error); });
-  if (written_.contains(key)) return DIST_AGENT_OK;
+  if (written_.contains(key)) {
+    spread_keys();
+    return DIST_AGENT_OK;
+  }
   if (error != DIST_AGENT_INTERRUPTED) {
     const std::string_view what = std::string_view(key).substr(kAgentKeys.size());
     const std::size_t slash = what.find('/');
@@ -336,6 +410,21 @@ dist_agent_error_t Presence::announce(const std::string& key, std::uint32_t type
   }
   withdraw(key);
   return error;
+}
+
+// A revision whose low bits are 0 is named as the next one, which only costs a sync.
+void Presence::spread_keys() {
+  if (last_put_.value == 0) return;
+  recent_.raise(std::max(static_cast<std::uint32_t>(last_put_.value), 1U), line_.now());
+}
+
+Nanos Presence::unwritten_since() const {
+  Nanos since = kNever;
+  for (const auto& [key, wanted] : wanted_) {
+    if (wanted.since < since && !written_.contains(key) && !is_refusal(wanted.refusal.error))
+      since = wanted.since;
+  }
+  return since;
 }
 
 void Presence::withdraw(const std::string& key) {

@@ -8,6 +8,10 @@
 //           is failure 1, has pieces 1, sender size 1, sender, and then headers and data, or the
 //           size 4 of the pieces that hold them
 //
+// A note names its sender's recent change of the directory (directory.h) in a field that earlier
+// releases ignore: `part` of a call and of live events, and a reply's `time_left`, as the
+// nanoseconds above ReliableSender::kRetryTime.
+//
 // The index reads an entry's subject and data, too (machine/payload.h).
 //
 // A dead letter's last header is "Ringroad-Error: TEXT\r\n". Its `results` has that line's size 2,

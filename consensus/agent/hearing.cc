@@ -73,8 +73,10 @@ void Hearer::on_close() {
 
 void Hearer::on_events(const Address& from, const Note& note) {
   if (packed_bytes_ > kLiveBytesMax || has_lost_right()) return;
-  auto kept = std::make_shared<LiveNote>(
-      LiveNote{from, std::string(text_in(note.sender)), {note.data.begin(), note.data.end()}});
+  auto kept = std::make_shared<LiveNote>(LiveNote{from,
+                                                  std::string(text_in(note.sender)),
+                                                  {note.data.begin(), note.data.end()},
+                                                  agent().directory().sync_for_note(note.part)});
   if (packed_.empty() && (queue_.empty() || queued_bytes() < kUnpackedBytes)) return unpack(kept);
   packed_bytes_ += kept->weight();
   packed_.push_back(std::move(kept));
@@ -122,6 +124,7 @@ void Hearer::unpack(const std::shared_ptr<LiveNote>& note) {
 }
 
 dist_agent_error_t listen(Agent& agent, SourceOut source) {
+  agent.directory().begin_publishing();  // a listener's program posts
   // Without a quorum the copy of the directory comes later.
   if (agent.directory().sync(agent.line().now() + seconds(5)) == DIST_AGENT_INTERRUPTED) {
     return DIST_AGENT_INTERRUPTED;

@@ -180,6 +180,8 @@ void Line::on_end(const RegistryEnd& end) {
   if (!asked) return;
   const Nanos written_at = asked.mapped().written_at;
   if (written_at != kNever && end.error == DIST_REGISTRY_OK) on_write_time(now() - written_at);
+  if (asked.mapped().is_of_registry && end.error == DIST_REGISTRY_OK)
+    revision_ = std::max(revision_, end.reader().answer().revision);
   asked.mapped().on_end(end);
 }
 
@@ -194,10 +196,10 @@ void Line::on_write_time(Nanos time) {
 std::uint64_t Line::ask(const RegistryQuestion& question, OnEnd on_end, Nanos patience) {
   if (is_stopped_) return 0;
   const Nanos now = this->now();
-  const bool writes =
-      question.verb == host::RegistryVerb::kAsk && !machine::is_query(question.request.kind);
+  const bool is_of_registry = question.verb == host::RegistryVerb::kAsk;
+  const bool writes = is_of_registry && !machine::is_query(question.request.kind);
   Asked& asked = asked_[++last_tag_] = {std::move(on_end), (question.flags & host::kWaits) != 0,
-                                        writes ? now : kNever};
+                                        writes ? now : kNever, is_of_registry};
   asked.slot = client_.ask(question, last_tag_, now + std::max(patience, Nanos{}));
   on_request(now);
   return last_tag_;

@@ -94,6 +94,8 @@ class Line {
   void on_level(const RegistryEnd& end) {
     if (end.error == DIST_REGISTRY_OK) level_ = machine::Level{end.reader().next().skip};
   }
+  // The highest revision of the registry that an answer has named.
+  machine::Revision revision() const { return revision_; }
   const Address& address() const { return address_; }
   // Of data that needs no pieces.
   std::size_t inline_bytes_max() const { return inline_bytes_max_; }
@@ -173,6 +175,7 @@ class Line {
     OnEnd on_end;
     bool waits = false;
     Nanos written_at = kNever;  // of a command
+    bool is_of_registry = false;
     RegistryClient::Place slot = 0;
   };
 
@@ -181,6 +184,7 @@ class Line {
   Listener* listener_ = nullptr;
   Address address_;
   machine::Level level_;
+  machine::Revision revision_;
   std::size_t inline_bytes_max_ = 0;
   std::optional<Courier> courier_;
   std::map<std::uint32_t, std::uint32_t> bound_;  // types of patterns, with their followers

@@ -40,6 +40,7 @@ bool LivePublisher::begin(const Address& to, Gathered& gathered, std::size_t byt
   gathered.is_dropped = room == Room::kNone;
   append_note(Note{.type = Note::Type::kEvents,
                    .reply_type = line_.address().type,
+                   .part = presence_.recent_revision(now),
                    .name = bytes_in(name_),
                    .sender = bytes_in(name_)},
               gathered.note);

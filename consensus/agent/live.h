@@ -10,8 +10,8 @@ namespace ringroad::agent {
 
 class LivePublisher {
  public:
-  LivePublisher(Line& line, const Directory& directory, const std::string& name)
-      : line_(line), directory_(directory), name_(name) {}
+  LivePublisher(Line& line, const Directory& directory, const Presence& presence)
+      : line_(line), directory_(directory), presence_(presence) {}
 
   struct Route {
     bool skips_self = false;
@@ -53,7 +53,8 @@ class LivePublisher {
 
   Line& line_;
   const Directory& directory_;
-  const std::string& name_;
+  const Presence& presence_;
+  const std::string& name_ = presence_.name();
   std::map<Address, Gathered> gathered_;
   Run run_;
   bool is_detached_ = false, is_gathering_ = false, has_timer_ = false;

@@ -79,7 +79,11 @@ bool Source::end_if_restored() {
 
 void Source::push(MessagePointer message) {
   if (is_closed_) return;
-  if (message->position != 0) message->history = agent_->line().history();
+  if (message->position != 0) {
+    message->history = agent_->line().history();
+    if (message->kind != DIST_AGENT_RECEIPT) message->sync = agent_->directory().sync_for_entry();
+  }
+  last_sync_ = std::max(last_sync_, message->sync);
   message->weight = sizeof(Message) + message->body_bytes() + message->pieces_bytes;
   queued_bytes_ += message->weight;
   if (message->pieces_bytes == 0 && (unfinished_.empty() || message->position == 0)) {
@@ -106,6 +110,18 @@ void Source::enqueue(MessagePointer message) {
   queue_.push_back(std::move(message));
   filled_.notify_one();
   if (queue_.size() == 1 && on_ready_) on_ready_();
+}
+
+bool Source::is_ready() const {
+  return queue_.empty() ? has_ended() : agent_->directory().is_over(queue_.front()->sync);
+}
+
+void Source::on_synced() {
+  if (last_sync_ == 0) return;
+  if (agent_->directory().is_over(last_sync_)) last_sync_ = 0;
+  if (!is_ready()) return;
+  filled_.notify_all();
+  if (on_ready_) on_ready_();
 }
 
 void Source::finish_entries() {
@@ -173,7 +189,7 @@ void Source::notify(std::function<void()> on_ready) {
   if (!on_ready_) return;
   agent().line().never_doze();
   on_demand(machine::kTakenMax);  // an event loop takes all that comes
-  if (!queue_.empty() || has_ended()) on_ready_();
+  if (is_ready()) on_ready_();
 }
 
 // A call that nobody waits for any more is left out.
@@ -181,10 +197,9 @@ dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::si
   on_demand(waiters_ + std::min<std::size_t>(wanted, machine::kTakenMax));
   if (queue_.empty()) agent_->live().end_gathering();
   for (;;) {
-    if (queue_.empty() || agent_->line().is_interrupted()) {
+    if (queue_.empty() || !is_ready() || agent_->line().is_interrupted()) {
       ++waiters_;
-      const auto error =
-          agent_->line().wait(filled_, deadline, [this] { return !queue_.empty() || has_ended(); });
+      const auto error = agent_->line().wait(filled_, deadline, [this] { return is_ready(); });
       --waiters_;
       if (error == DIST_AGENT_TIMEOUT) return fail(error, "no message came in time");
       if (error != DIST_AGENT_OK) return error;

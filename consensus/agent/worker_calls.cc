@@ -36,6 +36,8 @@ void Worker::on_note(const Address& from, const Note& note) {
   }
   if (!agent().open_calls.try_emplace({from, note.number}, OpenCall{call.get(), this}).second)
     return;
+  agent().callers_revision.raise(note.part, call->taken_at);
+  call->sync = agent().directory().sync_for_note(note.part);
   push(std::move(call));
   check_calls_later();
 }
@@ -107,11 +109,13 @@ dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes dat
   if (has_space || call.is_answered) {
     const bool is_whole = has_space && !call.is_revoked && !call.has_lost_part;
     const Note::Type sent = has_space ? type : Note::Type::kFailure;
+    const Nanos retry_time =
+        ReliableSender::kRetryTime + Nanos{agent().presence().recent_revision(now)};
     agent().reliable_sender().send(
         call.caller, call.call,
         agent().encode_note({.type = sent,
                              .number = call.call,
-                             .time_left = is_whole ? ReliableSender::kRetryTime : Nanos{},
+                             .time_left = is_whole ? retry_time : Nanos{},
                              .part = part,
                              .name = bytes_in(service_),
                              .data = has_space ? data : bytes_in("the reply could not be sent")}),

@@ -371,6 +371,7 @@ dist_agent_error_t publish(Agent& agent, const std::string& topic,
     if (error != DIST_AGENT_NOT_FOUND || written.count > 0) return error;
   }
   if (!was_live) {
+    agent.directory().begin_publishing();
     if (const auto error = agent.directory().sync(deadline); error != DIST_AGENT_OK) {
       return error;
     }
