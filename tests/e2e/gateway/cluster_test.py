@@ -83,6 +83,17 @@ def clients_meet_each_other(one: Wire, two: Wire, three: Wire) -> None:
     assert all(shares) and sorted(shares[0] + shares[1]) == list(range(200)), shares
 
 
+def a_request_does_not_overtake_a_flushed_subscription(one: Wire, two: Wire) -> None:
+    two.ask("SUB tell 9\r\n")
+    await_route(one, two, "tell")
+    for number in range(20):
+        one.ask(f"SUB told.{number} {'q' * (number % 2)} 9\r\n")
+        one.publish("tell", f"told.{number}")
+        two.publish(two.next().data.decode(), "heard")
+        assert one.next().data == b"heard"
+        one.say("UNSUB 9\r\n")
+
+
 def gateways_share_a_consumer_and_a_bucket(one: Wire, two: Wire) -> None:
     one.api("STREAM.CREATE.S", name="S", subjects=["s.*"])
     one.api("CONSUMER.CREATE.S.c", config={"durable_name": "c", "ack_policy": "explicit"})
@@ -116,6 +127,7 @@ def test_clients_meet_agents_and_each_other(scene: Scene) -> None:
     gateways.await_each_other()
     one, two, three = (connect(scene, port) for port in gateways.ports.values())
     clients_meet_each_other(one, two, three)
+    a_request_does_not_overtake_a_flushed_subscription(one, two)
     gateways_share_a_consumer_and_a_bucket(one, two)
     clients_meet_agents(scene, connect(scene, gateways.ports[1]))
 

@@ -2,6 +2,9 @@
 
 #include <array>
 
+#include "dataplane/client/agent/checks.h"
+#include "dataplane/system/clock.h"
+
 namespace ringroad::gateway {
 namespace {
 
@@ -14,6 +17,8 @@ constexpr std::size_t kPostsFullBytes = 4 << 20;
 constexpr std::size_t kAskersMax = 65'536;
 constexpr Nanos kAskersAge = seconds(3600);
 constexpr std::size_t kBurst = 256, kBurstsAtOnce = 16;
+// For a subscription to be announced. A client's flush() must also return without a leader.
+constexpr Nanos kPongPatience = seconds(1);
 
 bool has_word(std::string_view words, std::string_view word) {
   while (!words.empty()) {
@@ -61,7 +66,9 @@ Router::Router(Broker& broker, const Cluster& cluster, std::string address, Prng
 void Router::on_interest(const Subscription& subscription, bool has_come) {
   const std::string_view pattern = subscription.pattern, group = subscription.group;
   cluster_.interest.change(pattern, group, has_come);
+  has_new_interest_ |= has_come;
   if (!group.empty()) peers_.on_own_group(pattern, group, has_come);
+  if (!group.empty() && has_come) new_group_since_ = std::min(new_group_since_, monotonic_now());
   // Each client has such a pattern, and the cluster keeps only 512 apart. Replies need none.
   const bool is_for_replies = !is_literal(pattern) && is_literal(inbox_of(pattern));
   if (is_for_replies || !can_be_name(pattern)) return;
@@ -73,6 +80,31 @@ void Router::on_interest(const Subscription& subscription, bool has_come) {
   cluster_.services.put({.kind = has_come ? Letter::Kind::kServe : Letter::Kind::kRetire,
                          .message = {.subject = std::string(pattern)},
                          .client = subscription.client->id});
+}
+
+// Of the oldest subscription that publishers cannot know yet. kNever: there is none, or it is
+// overdue. The gateway's later messages make their receivers catch up with the older ones.
+Nanos Router::unannounced_since(Nanos now) {
+  Nanos since = kNever;
+  (void)agent::with_agent(agent::agent_of(cluster_.agent), [&](agent::Agent& self) {
+    self.presence().spread_keys();
+    since = self.presence().unwritten_since();
+    if (since != kNever) self.presence().notify([&bell = cluster_.loop.bell()] { bell.ring(); });
+    return DIST_AGENT_OK;
+  });
+  since = std::min(since, new_group_since_);
+  return since <= now - kPongPatience ? kNever : since;
+}
+
+std::optional<Nanos> Router::hold_pong() {
+  const Nanos now = monotonic_now();
+  return unannounced_since(now) == kNever ? std::nullopt : std::optional(now);
+}
+
+Nanos Router::release_pongs() {
+  const Nanos since = unannounced_since(monotonic_now());
+  broker_.release_pongs(since);
+  return broker_.holds_pongs() ? since + kPongPatience : kNever;
 }
 
 void Router::on_disconnect(const Client& client) {
@@ -225,7 +257,10 @@ Nanos Router::flush(Nanos now) {
   audience_subject_.clear();
   if (const std::string text = peers_.poll_announcement(now); !text.empty()) {
     enqueue(kGatewaysTopic, {}, {}, text);
+    new_group_since_ = kNever;
   }
+  // A push consumer may wait for the subscription. One ring serves all those of a pass.
+  if (std::exchange(has_new_interest_, false)) cluster_.jetstream.bell().ring();
   used_queues_ = 0;
   while (!posts_.empty()) {
     std::array<dist_agent_post_t, kBurst> burst;

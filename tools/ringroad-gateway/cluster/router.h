@@ -30,6 +30,7 @@ class Router {
   bool route(const Client& from, const InFlight& in_flight, const Message& message,
              const Reach& reach);
   void on_interest(const Subscription& subscription, bool has_come);
+  std::optional<Nanos> hold_pong();
   // After the client's subscriptions have ended.
   void on_disconnect(const Client& client);
 
@@ -37,6 +38,9 @@ class Router {
   void receive(Nanos now);
   // At the end of each pass: hands the cluster what is for it. Returns when to call it again.
   Nanos flush(Nanos now);
+  // After flush(): sends the PONGs whose subscriptions are announced. Returns when to call it
+  // again.
+  Nanos release_pongs();
   void tick(Nanos now);
   void say_farewell();
 
@@ -58,6 +62,7 @@ class Router {
     std::size_t slot = 0;
   };
 
+  Nanos unannounced_since(Nanos now);
   const Capture* capture_of(std::string_view subject);
   bool spread(const Message& message, const Reach& reach, bool is_kept_there, bool& has_group);
   void return_delivery(const Message& message);
@@ -86,6 +91,8 @@ class Router {
   std::size_t posts_bytes_ = 0;
   Queues used_queues_ = 0;
   bool has_left_letters_ = false;
+  bool has_new_interest_ = false;   // in this pass
+  Nanos new_group_since_ = kNever;  // until the next announcement
   // The latest answer of the library, which holds for one pass.
   std::string audience_subject_;
   std::uint32_t audience_ = 0;

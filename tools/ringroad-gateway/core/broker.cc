@@ -14,6 +14,8 @@ using State = Client::State;
 constexpr std::string_view kSlowConsumer = "Slow Consumer";
 // Each has the host judge a certificate, and all subscriptions anew.
 constexpr std::uint8_t kGreetingsMax = 8;
+constexpr std::string_view kPong = "PONG\r\n";
+constexpr std::uint16_t kHeldPongsMax = 4096;  // of one client
 
 // About what a subscription takes, in the client's map and in the indexes.
 std::size_t cost_of(std::string_view pattern, std::string_view group, std::string_view id) {
@@ -120,6 +122,7 @@ void Broker::complain(Client& client, std::string_view error) {
 
 void Broker::close(Client& client, std::string_view error) {
   if (!client.is_open()) return;
+  for (std::uint16_t i = 0; i < client.held_pongs; ++i) client.backlog.append(kPong);
   if (!error.empty()) client.backlog.append(std::string("-ERR '").append(error).append("'\r\n"));
   client.state = State::kClosing;
   client.stuck_since = kNever;
@@ -137,6 +140,8 @@ void Broker::evict(Client& client) {
 
 void Broker::release(Client& client) {
   while (!client.subscriptions.empty()) end(client.subscriptions.begin()->second);
+  if (std::exchange(client.held_pongs, 0) != 0)
+    std::erase_if(held_pongs_, [&](const HeldPong& one) { return one.client == &client; });
   held_bytes_ -= client.partial.size();
   std::string().swap(client.partial);
 }
@@ -199,8 +204,7 @@ std::size_t Broker::take_operations(Client& client, std::string_view input) {
         on_connect(client, operation.text);
         break;
       case Kind::kPing:
-        client.has_pinged = true;
-        send(client, "PONG\r\n");
+        on_ping(client);
         break;
       case Kind::kPong:
         break;
@@ -234,6 +238,28 @@ void Broker::on_connect(Client& client, std::string_view json) {
   client.state = State::kAdmitted;
   permit(client, client.permissions);  // it may have greeted before, as somebody else
   confirm(client);
+}
+
+// A client takes each PONG for the answer to its oldest PING, so none may pass a held one.
+void Broker::on_ping(Client& client) {
+  client.has_pinged = true;
+  std::optional<Nanos> since;
+  if (client.held_pongs < kHeldPongsMax) {
+    if (std::exchange(client.has_subscribed, false)) since = host_.hold_pong();
+    if (!since && client.held_pongs > 0) since = held_pongs_.back().since;
+  }
+  if (!since) return send(client, kPong);
+  ++client.held_pongs;
+  held_pongs_.push_back({&client, *since});
+}
+
+void Broker::release_pongs(Nanos before) {
+  while (!held_pongs_.empty() && held_pongs_.front().since < before) {
+    Client& client = *held_pongs_.front().client;
+    held_pongs_.pop_front();
+    --client.held_pongs;
+    send(client, kPong);
+  }
 }
 
 void Broker::on_publish(Client& client, const Message& message) {
@@ -289,6 +315,7 @@ void Broker::on_subscribe(Client& client, const Operation& operation) {
     client.subscription_bytes += cost;
     if (!group.empty()) client.group_bytes += cost;
     held_bytes_ += cost;
+    client.has_subscribed |= !pattern.starts_with(kInboxPrefix);
     if (index_.add(pattern, group, at->second)) on_interest(at->second, true);
   }
   confirm(client);

@@ -4,6 +4,7 @@
 // Errors have the words of nats-server, since clients look for them.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -66,7 +67,9 @@ struct Client {
   bool is_listed = false;                     // among those that need the host
   bool has_spoken = false, has_read = false;  // since the last tick
   bool has_pinged = false;                    // before that, it expects no INFO but the first
+  bool has_subscribed = false;                // since its last PING, and to no inbox
   std::uint8_t pings = 0, greetings = 0;
+  std::uint16_t held_pongs = 0;
   Greeting greeting;
   Permissions permissions;
   Backlog backlog;
@@ -97,6 +100,9 @@ class Broker {
     virtual bool route(const Client& from, const Message& message, const Reach& reach) = 0;
     // The first subscription with that pattern and group has come, or the last one has gone.
     virtual void on_interest(const Subscription& subscription, bool has_come) = 0;
+    // For a PING after a SUB. Returns the time now if the PONG has to wait for release_pongs(),
+    // because publishers elsewhere cannot know of the subscription yet.
+    virtual std::optional<Nanos> hold_pong() = 0;
 
    protected:
     ~Host() = default;
@@ -117,6 +123,10 @@ class Broker {
   void send(Client& client, std::string_view text);
   // Sends the error, if there is one, and takes nothing more. `error` is a constant.
   void close(Client& client, std::string_view error);
+
+  bool holds_pongs() const { return !held_pongs_.empty(); }
+  // Sends those that were held before that time.
+  void release_pongs(Nanos before);
 
   // Returns how many subscriptions got it.
   std::size_t deliver(const Message& message, const Reach& reach);
@@ -142,10 +152,15 @@ class Broker {
 
  private:
   using Index = SubjectIndex<Subscription>;
+  struct HeldPong {
+    Client* client;
+    Nanos since;
+  };
 
   // Returns how much of the input it has used.
   std::size_t take_operations(Client& client, std::string_view input);
   void on_connect(Client& client, std::string_view json);
+  void on_ping(Client& client);
   void on_publish(Client& client, const Message& message);
   void on_subscribe(Client& client, const Operation& operation);
   void on_unsubscribe(Client& client, const Operation& operation);
@@ -169,6 +184,7 @@ class Broker {
   std::size_t held_bytes_ = 0;  // of subscriptions and partial operations
   std::size_t group_bytes_ = 0;
   std::vector<Client*> listed_;
+  std::deque<HeldPong> held_pongs_;  // the oldest first
   // Of one delivery.
   std::vector<const Index::Group*> groups_;
   std::vector<std::string> served_groups_;

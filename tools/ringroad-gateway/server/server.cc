@@ -150,6 +150,10 @@ bool Server::poll(Nanos until) {
   if (router_.peers().has_news()) tell_news();
   write_backlogs();
   flush_at_ = router_.flush(now);
+  if (broker_.holds_pongs()) {
+    flush_at_ = std::min(flush_at_, router_.release_pongs());
+    write_backlogs();
+  }
   if (has_paused_) resume_paused();
   return goes_on;
 }

@@ -45,6 +45,7 @@ class Server final : Broker::Host {
   void on_interest(const Subscription& subscription, bool has_come) override {
     router_.on_interest(subscription, has_come);
   }
+  std::optional<Nanos> hold_pong() override { return router_.hold_pong(); }
 
   void accept_clients(Nanos now);
   void welcome(FileDescriptor socket, const IpAddress& address, Nanos now);

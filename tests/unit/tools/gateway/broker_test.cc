@@ -50,6 +50,35 @@ TEST(Broker, NamesTheMemberOfEachQueueGroupThatGotTheMessage) {
   EXPECT_TRUE(lone.broker.served_clients().empty());
 }
 
+TEST(Broker, HoldsThePongsAfterASubscriptionUntilItIsAnnounced) {
+  LoneBroker lone;
+  Client &one = lone.add(), &two = lone.add();
+  lone.pongs_held_at = seconds(1);
+  lone.broker.receive(one, "CONNECT\nSUB a 1\nPING\nPING\n");
+  lone.broker.receive(two, "CONNECT\nSUB _INBOX.x 1\nPING\n");
+  EXPECT_EQ(lone.heard_by(two), "PONG\r\n") << "replies need no announcement";
+  lone.pongs_held_at = seconds(2);
+  lone.broker.receive(one, "SUB b 2\nPING\n");
+  lone.broker.release_pongs(seconds(1));
+  EXPECT_EQ(lone.heard_by(one), "");
+  lone.broker.release_pongs(seconds(2));
+  EXPECT_EQ(lone.heard_by(one), "PONG\r\nPONG\r\n");
+  lone.broker.receive(one, "WRONG\n");
+  EXPECT_TRUE(lone.heard_by(one).starts_with("PONG\r\n-ERR"));
+  EXPECT_FALSE(lone.broker.holds_pongs());
+}
+
+TEST(Broker, HoldsOnlySoManyPongsOfAClient) {
+  LoneBroker lone;
+  Client& client = lone.add();
+  lone.pongs_held_at = seconds(1);
+  lone.broker.receive(client, "CONNECT\nSUB a 1\n");
+  for (int i = 0; i < 4097; ++i) lone.broker.receive(client, "PING\n");
+  EXPECT_EQ(lone.heard_by(client), "PONG\r\n");
+  lone.broker.evict(client);
+  EXPECT_FALSE(lone.broker.holds_pongs());
+}
+
 TEST(Broker, PingsASilentClientTwiceAndThenHangsUp) {
   LoneBroker lone;
   Client &silent = lone.add(), &awake = lone.add();

@@ -35,6 +35,7 @@ class LoneBroker : Broker::Host {
   Broker broker;
   std::deque<Client> clients;
   int patterns = 0;  // that anybody subscribes to
+  std::optional<Nanos> pongs_held_at;
 
  private:
   std::optional<std::string_view> admit(Client& client, std::string_view) override {
@@ -45,6 +46,7 @@ class LoneBroker : Broker::Host {
     return broker.deliver(message, reach) > 0;
   }
   void on_interest(const Subscription&, bool has_come) override { patterns += has_come ? 1 : -1; }
+  std::optional<Nanos> hold_pong() override { return pongs_held_at; }
 };
 
 }  // namespace ringroad::gateway::test
