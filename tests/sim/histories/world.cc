@@ -248,7 +248,8 @@ class World {
   std::string contents_of(NodeId node) {
     std::string contents = StrCat(state_at(node).cluster.history, " ");
     for (const auto& [key, record] : state_at(node).registry.keys().map()) {
-      absl::StrAppend(&contents, machine::text_of(key.bytes()), " ", record.modified.value, " ");
+      absl::StrAppend(&contents, machine::text_of(key.bytes()), " ", record.modified.value, " ",
+                      machine::text_of(record.value.bytes()).substr(0, 8), " ");
     }
     return contents;
   }
