@@ -1,9 +1,8 @@
 // Random paths, jobs, handlers and faults. RINGROAD_SEEDS says how many seeds.
-#include <cstdlib>
-
 #include "consensus/machine/dispatch.h"
 #include "consensus/machine/queue.h"
 #include "tests/sim/agents/team.h"
+#include "tests/sim/seed_range.h"
 
 namespace ringroad::agent {
 namespace {
@@ -19,7 +18,10 @@ class ChaosRun {
       if (draw(2) == 0) keep.patience = seconds(2);
     });
     for (int i = 0; i < 3; ++i) hire();
-    team_.each_step([this] { check_that_no_job_waits(); });
+    team_.each_step([this] {
+      note_excuses();
+      check_that_no_job_waits();
+    });
     for (int i = 0; i < 40; ++i) {
       if (i == 15 && std::exchange(is_earlier_, false)) upgrade();
       act();
@@ -132,6 +134,19 @@ class ChaosRun {
     }
   }
 
+  // An excused job runs again at once, and its record may be gone a few steps later.
+  void note_excuses() {
+    for (const std::uint16_t node : consensus::kNodes) {
+      if (!team_.cluster.runs(node)) continue;
+      const machine::Streams& streams = team_.cluster.any(node).machine().state().streams;
+      for (const auto& [key, record] : streams.tables().jobs.map()) {
+        if (record.excused == 0 || key.second > ids_.size()) continue;
+        std::uint32_t& excused = jobs_[ids_[key.second - 1]].excused;
+        excused = std::max<std::uint32_t>(excused, record.excused);
+      }
+    }
+  }
+
   // The first rule: no due job waits, in the queue or in a window, while a capable worker is idle.
   void check_that_no_job_waits() {
     const Nanos now = team_.now();
@@ -142,8 +157,6 @@ class ChaosRun {
     std::map<std::uint64_t, Nanos> due;
     for (std::uint64_t at = queue->first; at <= std::min<std::uint64_t>(queue->last, ids_.size());
          ++at) {
-      const machine::JobRecord* const record = state.streams.tables().jobs.find({queue->id, at});
-      if (record != nullptr) jobs_[ids_[at - 1]].excused = record->excused;
       const machine::JobItem job = describe_job(*queue, state.streams.tables(), at, state.clock);
       // A halted worker keeps its window until its lease ends.
       const bool waits = job.state == machine::JobState::kWaiting ||
@@ -212,7 +225,8 @@ class ChaosRun {
       }
       std::set<std::uint32_t> attempts;
       for (const Team::Start& start : starts) {
-        EXPECT_TRUE(start.at >= job.not_before && start.attempt <= attempts_max_ + job.excused);
+        EXPECT_GE(start.at.count, job.not_before.count);
+        EXPECT_LE(start.attempt, attempts_max_ + job.excused);
         attempts.insert(start.attempt);
       }
       EXPECT_LE(starts.size(), attempts.size() + job.passes) << "an attempt ran twice";
@@ -233,8 +247,8 @@ class ChaosRun {
 };
 
 TEST(Chaos, EachJobEndsOnceWithinItsAttemptsAndWaitsForNoIdleWorker) {
-  const char* const seeds = std::getenv("RINGROAD_SEEDS");
-  for (std::uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : 6) && !HasFailure(); ++seed) {
+  const auto [first, count] = seed_range(6);
+  for (std::uint64_t seed = first; seed < first + count && !HasFailure(); ++seed) {
     SCOPED_TRACE(join("seed ", std::to_string(seed)));
     ChaosRun(seed).run();
   }
