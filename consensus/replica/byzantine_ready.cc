@@ -69,6 +69,7 @@ void ByzantineReplica::take_ready() {
 // Writes all records that wait.
 void ByzantineReplica::store(bool must_sync) {
   durable::LogJob& job = claim();
+  must_sync = must_sync || !may_take_ready();  // no later job could show that the disk stalls
   Sequel& sequel = sequels_[last_place()];
   sequel.records.swap(unwritten_);
   unwritten_bytes_ = 0;
@@ -87,7 +88,7 @@ void ByzantineReplica::store(bool must_sync) {
   job.readmits = std::exchange(readmits_, false);
   sequel.last = must_sync ? last_.index : Index{};
   stored_[last_place()].is_batch = must_sync;
-  ++counts_.batches_stored;
+  if (must_sync) ++counts_.batches_stored;  // control compares this with the flushes that ended
   counts_.entries_stored += job.entries.size();
   channel_.submit();
 }

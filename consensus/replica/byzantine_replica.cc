@@ -185,7 +185,8 @@ std::uint32_t ByzantineReplica::poll(Nanos now) {
     ++work;
     if (is_stopped()) return work;
   }
-  if (now_ >= write_at_ && may_take_ready()) store(false);
+  // Only a flush shows that the disk stalls, and a learner has no vote that would request one.
+  if (now_ >= write_at_ && may_take_ready()) store(jobs_ > 0);
   send_queues();
   if (leader_ != kNoNode) leader_ = core_->leader();
   work += answer_reads();

@@ -145,8 +145,11 @@ void ConsensusWatch::note_flushes(const ConsensusCounts& counts, Nanos now) {
   if (flushes != 0 && stalled_for(now) < kDiskStallMin) {
     latest_flush_time_ = Nanos{static_cast<std::int64_t>(total_ns / flushes)};
   }
-  const bool waits = counts.last_index > counts.stable_index && !counts.wants_room &&
-                     counts.arriving_bytes_total == 0;
+  // The Byzantine mode writes some records without a flush, and counts no batch for them.
+  const bool is_requested = counts.byzantine.is_on
+                                ? counts.batches_stored > counts.log_write.count()
+                                : counts.last_index > counts.stable_index;
+  const bool waits = is_requested && !counts.wants_room && counts.arriving_bytes_total == 0;
   if (!waits) {
     waits_since_.reset();
   } else if (!waits_since_ || flushes != 0 || counts.stable_index != stable_index_) {

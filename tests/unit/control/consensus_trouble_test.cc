@@ -198,6 +198,21 @@ TEST_F(Trouble, IsAFrozenDiskWhileItsFlushStillWaits) {
   EXPECT_EQ(problems(), 0) << "a full disk is another problem";
 }
 
+TEST_F(Trouble, IsAFrozenDiskInTheByzantineModeOnlyIfAFlushWasRequested) {
+  counts_.byzantine.is_on = true;
+  counts_.last_index = counts_.stable_index + 1;
+  pass(20);
+  EXPECT_EQ(problems(), 0) << "some records need no flush";
+  ++counts_.batches_stored;
+  pass(8);
+  EXPECT_TRUE(
+      text().starts_with("the disk of its consensus log stalls: a flush has waited for 7 s"))
+      << text();
+  counts_.log_write.record(8'000'000'000);
+  pass(1);
+  EXPECT_EQ(problems(), 0);
+}
+
 TEST_F(Trouble, IsAChangeOfMembersThatWaitsAndWhoKeepsItWaiting) {
   counts_.change_waits_for = kChangeWaitsMax - milliseconds(1);
   pass(1);

@@ -102,6 +102,39 @@ TEST(ByzantineReplica, TwoOfFourWriteNothingAndSaySo) {
   EXPECT_EQ(cluster.value_of(1, "a"), "-");
 }
 
+// The control process takes the difference for a stalled disk.
+bool awaits_flush(ReplicaCluster& cluster, std::uint16_t node) {
+  const ConsensusCounts counts = cluster.any(node).counts();
+  return counts.batches_stored > counts.log_write.count();
+}
+
+TEST(ByzantineReplica, RecordsThatNeedNoFlushAwaitNone) {
+  ReplicaCluster cluster(Mode{});
+  put_many(cluster, 1, 0, 3);
+  cluster.kill(3);
+  cluster.kill(4);
+  cluster.run_for(seconds(1));
+  for (std::uint16_t node = 1; node <= 2; ++node) EXPECT_FALSE(awaits_flush(cluster, node));
+}
+
+TEST(ByzantineReplica, AVoterOrALearnerWithAFrozenDiskAwaitsAFlush) {
+  ReplicaCluster cluster(Mode{.nodes = 5});
+  put_many(cluster, 1, 0, 3);
+  const MemberChange change{.type = raft::ConfChangeType::kAddLearner, .node = NodeId{5}};
+  for (std::uint16_t node = 1; node <= 2; ++node) cluster.await(cluster.ask(node, change));
+  ASSERT_TRUE(are_alike(cluster, {1, 2, 3, 4, 5}));
+  for (std::uint16_t node = 4; node <= 5; ++node) {
+    cluster.stall_disk(node, true);
+    for (int i = 0; i < 3; ++i) {
+      put_many(cluster, 1, 0, 1);
+      cluster.run_for(milliseconds(500));
+    }
+    EXPECT_TRUE(awaits_flush(cluster, node)) << node;
+    cluster.stall_disk(node, false);
+    cluster.run_until([&] { return !awaits_flush(cluster, node); }, "the flush");
+  }
+}
+
 TEST(ByzantineReplica, ALeaseEndsAfterItsTimeAndNotBefore) {
   ReplicaCluster cluster(Mode{});
   cluster.run_for(seconds(2));
