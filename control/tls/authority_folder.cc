@@ -162,6 +162,11 @@ absl::StatusOr<Certificate> AuthorityFolder::certify_issuer(EVP_PKEY* key,
     return absl::FailedPreconditionError(absl::StrCat(
         "the chain of issuers has its limit of ", kIssuerChainMax, "; fix: replace the authority"));
   }
+  // Peers would ignore some of the issuers, and with them their revocation lists.
+  if (issuers_.certificates().size() >= kIssuersMax) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the cluster has had its limit of ", kIssuersMax, " issuers; fix: replace the authority"));
+  }
   auto made = control::certify_issuer(authority_, key, cluster, node);
   if (!made.ok()) return made;
   if (auto status = write_down(made->get(), issuer_uri(cluster, node)); !status.ok()) return status;

@@ -44,6 +44,43 @@ absl::StatusOr<std::string> revocations_of(const Issuer& issuer) {
   return text;
 }
 
+// Moves out of `rest` what a token for `named` vouches for: the authorities above that one, from
+// the bottom up, and then the issuers below any of these, each after its signer.
+std::vector<X509*> take_vouched(X509* named, std::vector<X509*>& rest) {
+  std::vector<X509*> vouched = {named};
+  const auto take = [&](const auto& is_next) {
+    const auto next = std::ranges::find_if(rest, is_next);
+    if (next == rest.end()) return false;
+    vouched.push_back(*next);
+    rest.erase(next);
+    return true;
+  };
+  while (take([&](X509* one) { return has_signed(one, vouched.back()); })) continue;
+  for (std::size_t i = 0; i < vouched.size();) {
+    X509* const signer = vouched[i];
+    if (!take([&](X509* one) { return has_signed(signer, one) && node_of_issuer(one) != kNoNode; }))
+      ++i;
+  }
+  return vouched;
+}
+
+// The issuers that an inviting node sends. Its ca.pem has them in the order of their arrival.
+struct SentIssuers {
+  Certificate own;
+  std::vector<X509*> vouched, foreign;
+};
+
+SentIssuers issuers_to_send(const AuthorityFolder& authority) {
+  SentIssuers sent;
+  if (authority.issuers().empty()) return sent;
+  for (const Certificate& one : authority.issuers().certificates()) {
+    if (X509_cmp(one.get(), authority.certificate()) != 0) sent.foreign.push_back(one.get());
+  }
+  sent.own = certificate_in(authority.authority_pem());
+  if (sent.own != nullptr) sent.vouched = take_vouched(sent.own.get(), sent.foreign);
+  return sent;
+}
+
 absl::StatusOr<Joining::Joined> answer_with(const Issuer& issuer, const AuthorityFolder& authority,
                                             X509* certificate) {
   auto revocations = revocations_of(issuer);
@@ -53,8 +90,9 @@ absl::StatusOr<Joining::Joined> answer_with(const Issuer& issuer, const Authorit
                          .revocations = *std::move(revocations),
                          .above = authority.above_pem(),
                          .node = node_of(uri_of(certificate), issuer.cluster)};
-  for (const Certificate& one : authority.issuers().certificates())
-    joined.issuers += pem_of(one.get());
+  const SentIssuers sent = issuers_to_send(authority);
+  for (X509* const one : sent.vouched) joined.issuers += pem_of(one);
+  for (X509* const one : sent.foreign) joined.issuers += pem_of(one);
   return joined;
 }
 
@@ -241,6 +279,11 @@ absl::StatusOr<NodeId> Joining::replaced_by(const Issuer& issuer, const std::str
   if (!authority.ok()) return authority.status();
   const Token* const known = (*token)->key != nullptr ? *token : earlier_of(key.get(), now);
   if (auto status = check_not_revoked(*authority, known); !status.ok()) return status;
+  // The machine would refuse the answer, after the old member has been removed.
+  if (!issuers_to_send(*authority).foreign.empty()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the inviting node also trusts another CA; fix: ", kOtherRootsFix));
+  }
   return known == nullptr ? kNoNode : known->replaces;
 }
 
@@ -307,17 +350,11 @@ absl::StatusOr<NodeId> Joining::member_of(const std::string& secret, const std::
 std::string hex_hash(const X509* certificate) { return hex_of(hash_of(certificate)); }
 
 bool lead_up_from(const std::vector<Certificate>& authorities, const std::string& hash) {
-  for (std::size_t i = 1; i < authorities.size(); ++i) {
-    if (has_signed(authorities[i].get(), authorities[i - 1].get())) continue;
-    const auto signs = [&](const Certificate& one) {
-      return has_signed(one.get(), authorities[i].get());
-    };
-    if (node_of_issuer(authorities[i].get()) == kNoNode ||
-        std::ranges::none_of(std::span(authorities).first(i), signs)) {
-      return false;
-    }
-  }
-  return !authorities.empty() && hex_hash(authorities.front().get()) == hash;
+  if (authorities.empty() || hex_hash(authorities.front().get()) != hash) return false;
+  std::vector<X509*> rest;
+  for (const Certificate& one : std::span(authorities).subspan(1)) rest.push_back(one.get());
+  take_vouched(authorities.front().get(), rest);
+  return rest.empty();
 }
 
 std::string make_request(EVP_PKEY* key) {

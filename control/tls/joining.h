@@ -55,7 +55,8 @@ class Joining {
   // The id that join() would choose for a new member now. kNoNode: the request has one already.
   absl::StatusOr<NodeId> next_id(const Issuer& issuer, const std::string& secret,
                                  const std::string& request, Nanos now);
-  // The member that the machine of this request replaces. kNoNode: none. Fails if it was revoked.
+  // The member that the machine of this request replaces. kNoNode: none. Fails if the machine was
+  // revoked, or would refuse this node's authorities.
   absl::StatusOr<NodeId> replaced_by(const Issuer& issuer, const std::string& secret,
                                      const std::string& request, Nanos now);
   // From now on the secret is for that machine, which gets the id of `node` if it may have it.
@@ -99,8 +100,8 @@ class Joining {
 
 // SHA-256 of a certificate, in hexadecimal.
 std::string hex_hash(const X509* certificate);
-// Whether the first has this hex_hash(), and each other one has signed the one before it, or is an
-// issuer that an earlier one has signed.
+// Whether the first has this hex_hash(), and each other one is above it in its chain, or is an
+// issuer below one of that chain. The others may have any order.
 bool lead_up_from(const std::vector<Certificate>& authorities, const std::string& hash);
 // Asks for a certificate for this key: a signing request that names nobody, in base64. Empty:
 // OpenSSL refuses.

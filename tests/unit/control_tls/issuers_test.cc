@@ -4,9 +4,12 @@
 #include <gmock/gmock.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <array>
 #include <filesystem>
+#include <random>
 
+#include "control/core/summary.h"
 #include "control/tls/joining.h"
 #include "control/tls/renewal.h"
 #include "dataplane/system/file.h"
@@ -100,6 +103,61 @@ class VoterIssuers : public ::testing::Test {
     admit(1, 2);
     admit(1, 3);
     promote(1, 2);
+  }
+  // A new machine uses a token of `by`, and keeps the answer as ringroad join does. Returns its id.
+  int join(int by, const std::vector<int>& voters, std::mt19937& random) {
+    Issuer issuer{.directory = folder(by), .cluster = test::kCluster, .own = own(by)};
+    for (const int voter : voters) issuer.taken |= node_bit(id(voter));
+    Joining joining;
+    const auto token = joining.invite_member(issuer, 1, {}).value();
+    const PrivateKey key = make_key("a new machine").value();
+    const auto joined =
+        joining.join(issuer, token.secret, make_request(key.get()), {}, true).value();
+    publish(by);
+    const int node = joined.node.value;
+    for (const std::string& path : {own(node), folder(node)}) std::filesystem::remove_all(path);
+    EXPECT_TRUE(replace_identity(own(node), joined.certificate, key.get()).ok());
+    test::write_private(own(node) + "/ca.pem", joined.authority + joined.above);
+    test::write_private(own(node) + "/sent.pem", joined.issuers);
+    const auto sent = read_certificates(own(node) + "/sent.pem").value();
+    std::vector<X509*> issuers;
+    for (const Certificate& one : sent) {
+      const auto is_related = [&](X509* earlier) {
+        return has_signed(earlier, one.get()) || has_signed(one.get(), earlier);
+      };
+      EXPECT_TRUE(issuers.empty() || std::ranges::any_of(issuers, is_related));
+      issuers.push_back(one.get());
+    }
+    EXPECT_EQ(sent.size(), Issuers::read(own(by))->certificates().size());
+    std::ranges::shuffle(issuers, random);
+    EXPECT_TRUE(append_authorities(own(node), issuers).ok());
+    auto believed = read_certificates(own(node) + "/ca.pem").value();
+    std::shuffle(believed.begin() + 1, believed.end(), random);
+    EXPECT_TRUE(lead_up_from(believed, token.authority));
+    believed.push_back(make_first_issuer(test::kCluster, id(by)).value().certificate);
+    EXPECT_FALSE(lead_up_from(believed, token.authority)) << "another root";
+    test::write_private(own(node) + "/crl.pem", joined.revocations);
+    return node;
+  }
+  // Replaces one of three voters that often. Any voter invites, and any one leaves.
+  void replace_voters(unsigned seed, int rounds) {
+    std::mt19937 random(seed);
+    std::vector<int> voters = {1};
+    for (int round = -2; round < rounds && !HasFailure(); ++round) {
+      SCOPED_TRACE(round);
+      const int inviter = voters[random() % voters.size()];
+      const int node = join(inviter, voters, random);
+      for (const int voter : voters) send(inviter, voter);
+      int leaving = 0;
+      if (round >= 0) std::erase(voters, leaving = int{voters[random() % voters.size()]});
+      const int signer =
+          std::ranges::min(voters, {}, [&](int voter) { return authority(voter).depth(); });
+      promote(signer, node);
+      if (leaving != 0) revoke(signer, leaving);
+      voters.push_back(node);
+      for (const int voter : voters) send(signer, voter);
+      EXPECT_EQ(fault_at(node, voters.front()) + fault_at(voters.front(), node), "");
+    }
   }
 
   TemporaryDirectory root_;
@@ -196,6 +254,16 @@ TEST_F(VoterIssuers, ATokenReplacesNobodyOnceItsMachineIsRevoked) {
   EXPECT_TRUE(absl::IsPermissionDenied(joining.replaced_by(issuer, secret, request, {}).status()));
 }
 
+TEST_F(VoterIssuers, ATokenReplacesNobodyIfTheMachineWouldRefuseTheAnswer) {
+  Joining joining;
+  const Issuer issuer{.directory = folder(1), .cluster = test::kCluster, .own = own(1)};
+  const std::string secret = joining.invite_member(issuer, 1, {})->secret;
+  const Identity other = make_first_issuer(test::kCluster, id(2)).value();
+  ASSERT_TRUE(append_authorities(own(1), std::array{other.certificate.get()}).ok());
+  const auto replaced = joining.replaced_by(issuer, secret, make_request(other.key.get()), {});
+  EXPECT_THAT(std::string(replaced.status().message()), HasSubstr("also trusts another CA"));
+}
+
 TEST_F(VoterIssuers, AnotherSignatureDoesNotHideARevokedCertificate) {
   grow();
   revoke(2, 3);
@@ -231,6 +299,25 @@ TEST_F(VoterIssuers, ANodeThatWasOffFollowsManyGenerationsOfVoters) {
     EXPECT_THAT(fault_at(64, node), HasSubstr("was revoked")) << node;
   EXPECT_EQ(read_lists(own(64))->size(), 1U);
   EXPECT_EQ(authority(last).depth(), 9U);
+}
+
+class ReplacedVoters : public VoterIssuers, public ::testing::WithParamInterface<unsigned> {};
+
+TEST_P(ReplacedVoters, AdmitNewMachinesInAnyOrderOfTheIssuers) { replace_voters(GetParam(), 8); }
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ReplacedVoters, ::testing::Range(0U, 6U));
+
+TEST_F(VoterIssuers, NoMoreIssuersAreMadeThanPeersTake) {
+  const PrivateKey key = make_key("many voters").value();
+  const AuthorityFolder first = authority(1);
+  const Identity root{certificate_in(first.authority_pem()),
+                      read_private_key(folder(1) + "/ca.key").value()};
+  std::string pem = first.authority_pem();
+  for (std::size_t count = 1; count < kIssuersMax; ++count)
+    pem += pem_of(certify_issuer(root, key.get(), test::kCluster, id(2))->get());
+  test::write_private(own(1) + "/ca.pem", pem);
+  const auto made = authority(1).certify_issuer(key.get(), test::kCluster, id(2));
+  EXPECT_THAT(std::string(made.status().message()), HasSubstr("limit of 512 issuers"));
 }
 
 TEST_F(VoterIssuers, AnIssuerOfAnotherClusterIsNotTakenOver) {
