@@ -83,6 +83,8 @@ absl::Status FileWriter::failure() const {
 }
 
 absl::Status FileWriter::open() {
+  if (path_ == "-")
+    return absl::InvalidArgumentError("a backup cannot go to standard output; fix: name a file");
   std::error_code ignored;
   const std::string fault = std::filesystem::is_symlink(path_, ignored)
                                 ? "is a link, not a regular file"

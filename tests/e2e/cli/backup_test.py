@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`ringroad registry backup` of a node that gives the reading up, hangs up, or refuses it."""
+"""Backups of a node that gives the reading up, hangs up, refuses it, or begins late."""
 from __future__ import annotations
 
 import json
@@ -65,6 +65,29 @@ def test_what_is_refused_at_the_beginning_is_not_tried_again(scene: harness.Scen
         cli.fake.answers["registry.read_all"] = refuse(kind, f"so it is: {kind}")
         told = cli.run("registry", "backup", scene.path("registry.json"), code=code)
         assert told.err == [f"ringroad: so it is: {kind}"], told.tail()
+
+
+def test_a_cluster_backup_waits_for_a_snapshot_unless_it_has_a_timeout(
+        scene: harness.Scene) -> None:
+    cli, late = Cli(scene), [Refusal("timed_out", "no answer in time")] * 3
+
+    def read(_connection: object, params: Json) -> Json:
+        assert (params["backup"], params["page"]) == (7, 1)
+        if late:
+            raise late.pop()
+        return {"schema_version": 1, "more": False, "expected_bytes": 1,
+                "pages": [{"stream": 0, "lost_entries": 0, "base64": "AA=="}]}  # fmt: skip
+
+    cli.fake.answers["backup.begin"] = lambda *_: {"schema_version": 1, "backup": 7}
+    cli.fake.answers["backup.read"] = read
+    cli.run("cluster", "backup", scene.path("file"), "--timeout", "3", code=6)
+    told = cli.run("cluster", "backup", scene.path("file"))
+    assert sum("finish a snapshot" in line for line in told.err) == 2, told.tail()
+
+
+def test_a_cluster_backup_does_not_go_to_standard_output(scene: harness.Scene) -> None:
+    told = Cli(scene).run("cluster", "backup", "-", code=2)
+    assert "fix: name a file" in told.err[-1], told.tail()
 
 
 if __name__ == "__main__":

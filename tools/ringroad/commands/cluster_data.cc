@@ -47,6 +47,12 @@ absl::StatusOr<std::uint64_t> copy_pages(Session& session, backup::FileWriter& f
     if (read_bytes > 0) params["bytes"] = read_bytes;
     const Nanos asked_at = monotonic_now();
     const auto answer = ask_consensus(session, "backup.read", params);
+    // The node begins only after the snapshot that it is writing.
+    if (next == 1 && absl::IsDeadlineExceeded(answer.status()) && is_rpc_error(answer.status()) &&
+        !session.settings.timeout_seconds) {
+      session.tell("waits: the node has to finish a snapshot first");
+      continue;
+    }
     if (!answer.ok()) return answer.status();
     read_bytes =
         next_read_bytes(read_bytes, monotonic_now() - asked_at, round_trip, session.timeout());
