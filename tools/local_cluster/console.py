@@ -1,6 +1,7 @@
 """Prints for deploy_distributed.sh: steps to stdout, problems and their mends to stderr."""
 from __future__ import annotations
 
+import errno
 import os
 import subprocess
 import sys
@@ -13,11 +14,14 @@ NAME = os.path.basename(MAIN)
 
 
 def say(text: str = "", stream: typing.TextIO | None = None) -> None:
-    """To stdout if there is no other stream. A reader that ends early, like head, ends no work."""
+    """To stdout if there is no other stream. A reader that ends early, like head, ends no work.
+    Neither does a terminal that has hung up."""
     stream = stream or sys.stdout
     try:
         print(text + "\n", end="", file=stream, flush=True)  # one write, also from threads
-    except BrokenPipeError:
+    except OSError as error:
+        if error.errno not in (errno.EPIPE, errno.EIO):
+            raise
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
 
 

@@ -18,7 +18,7 @@ from local_cluster.deployment import CARD_PAGES, FOLDERS, NEW, Deployment
 from local_cluster.node_files import Json
 from local_cluster.place import BUILD, DEPLOY, RESERVE
 from local_cluster.text_file import read_text
-from local_cluster.waiting import Failed, catch_signals, ignore_signals
+from local_cluster.waiting import Failed, catch_signals, check_signals, ignore_signals
 
 MTU = 1500
 FIRST_MEMBERS = (1,)
@@ -328,12 +328,23 @@ def _turn_to_stop(deployment: Deployment) -> typing.Iterator[None]:
     """The block stops the node and starts it, while all other nodes stay up."""
     if not all(map(deployment.runs, deployment.names()[-2:])):
         raise Failed("the node does not run", f"{DEPLOY} start{deployment.option}")
+    catch_signals()
     with members.turn(deployment, members.RESTARTING, RESTART_SECONDS) as has_turn:
         rolling.await_health(deployment, "the node stays as it is")
         if not has_turn:  # restarts are also the fix for settings that stall all writes
             warn("the node got no turn, and restarts without one: do not restart another one now")
-        _drain(deployment)
-        yield
+        check_signals()
+        try:
+            _drain(deployment)
+            yield
+        except (Failed, OSError):
+            if not ignore_signals():
+                raise
+            warn(f"interrupted: node {deployment.node} is started again first")
+            ending.end_quietly(deployment)
+            starting.start_missing(deployment)
+            members.await_in_sync(deployment)  # before the next node gets its turn
+            raise Failed(f"interrupted; node {deployment.node} runs", code=130) from None
         members.await_in_sync(deployment)
         rolling.await_health(deployment, "the node was restarted")
 

@@ -139,6 +139,18 @@ def test_rolling_restarts_on_all_machines_at_once_take_turns(scene):
     assert not set(before) & {process_of(machine, "dataplane") for machine in machines}
 
 
+def test_an_interrupted_rolling_restart_leaves_the_node_running(scene):
+    _, a, b = first_and_others(scene, 2)
+    b.join(a.invite())
+    for number in (signal.SIGINT, signal.SIGHUP):
+        program = b.start("exec env --default-signal ringroad-deploy restart --rolling")
+        program.wait_for("ended")
+        program.kill(number)
+        program.finish(200)
+        assert program.code == 0 or "interrupted" in program.tail(), program.tail()
+        b.eventually("ringroad cluster status")
+
+
 def test_voters_admit_machines_at_once_and_give_each_its_own_id(scene):
     _, a, b, c, *others = first_and_others(scene, 6)
     for machine in (b, c):
