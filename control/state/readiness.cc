@@ -70,6 +70,10 @@ std::string unready_reason(const NodeModel& state, std::span<const PeerConfig> r
   }
   const ConsensusCounts& consensus = state.report().consensus;
   if (consensus.is_here && consensus.is_stopped) return "its consensus has stopped";
+  if (consensus.leader != kNoNode && consensus.members != 0 &&
+      !has_node(consensus.members, state.table().self())) {
+    return "it is no member of consensus";
+  }
   for (const Disagreement& found : state.disagreements()) {
     if (makes_unready(found, state)) return cause_of(found);
   }

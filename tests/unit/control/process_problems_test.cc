@@ -207,6 +207,9 @@ TEST(NodeModel, IsUnreadyWhileItsConsensusLacksEntriesAndWarnsOfTheRest) {
   EXPECT_EQ(unready_reason(model, {}), "it has lacked entries of consensus for 38 s");
   ASSERT_EQ(warnings(model).size(), 1u);
   EXPECT_TRUE(warnings(model)[0].starts_with("a change of the members of consensus waits for 5 s"));
+  consensus.members = node_bit(kTwo);
+  look();
+  EXPECT_EQ(unready_reason(model, {}), "it is no member of consensus");
   consensus.is_stopped = true;
   look();
   EXPECT_EQ(unready_reason(model, {}), "its consensus has stopped");
