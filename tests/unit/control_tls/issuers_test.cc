@@ -7,11 +7,11 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
-#include <random>
 
 #include "control/core/summary.h"
 #include "control/tls/joining.h"
 #include "control/tls/renewal.h"
+#include "dataplane/base/prng.h"
 #include "dataplane/system/file.h"
 #include "tests/temporary_directory.h"
 #include "tests/unit/control_tls/identity_files.h"
@@ -105,7 +105,7 @@ class VoterIssuers : public ::testing::Test {
     promote(1, 2);
   }
   // A new machine uses a token of `by`, and keeps the answer as ringroad join does. Returns its id.
-  int join(int by, const std::vector<int>& voters, std::mt19937& random) {
+  int join(int by, const std::vector<int>& voters, Prng& prng) {
     Issuer issuer{.directory = folder(by), .cluster = test::kCluster, .own = own(by)};
     for (const int voter : voters) issuer.taken |= node_bit(id(voter));
     Joining joining;
@@ -129,10 +129,10 @@ class VoterIssuers : public ::testing::Test {
       issuers.push_back(one.get());
     }
     EXPECT_EQ(sent.size(), Issuers::read(own(by))->certificates().size());
-    std::ranges::shuffle(issuers, random);
+    std::ranges::shuffle(issuers, prng);
     EXPECT_TRUE(append_authorities(own(node), issuers).ok());
     auto believed = read_certificates(own(node) + "/ca.pem").value();
-    std::shuffle(believed.begin() + 1, believed.end(), random);
+    std::shuffle(believed.begin() + 1, believed.end(), prng);
     EXPECT_TRUE(lead_up_from(believed, token.authority));
     believed.push_back(make_first_issuer(test::kCluster, id(by)).value().certificate);
     EXPECT_FALSE(lead_up_from(believed, token.authority)) << "another root";
@@ -141,15 +141,15 @@ class VoterIssuers : public ::testing::Test {
   }
   // Replaces one of three voters that often. Any voter invites, and any one leaves.
   void replace_voters(unsigned seed, int rounds) {
-    std::mt19937 random(seed);
+    Prng prng(seed);
     std::vector<int> voters = {1};
     for (int round = -2; round < rounds && !HasFailure(); ++round) {
       SCOPED_TRACE(round);
-      const int inviter = voters[random() % voters.size()];
-      const int node = join(inviter, voters, random);
+      const int inviter = voters[prng.below(voters.size())];
+      const int node = join(inviter, voters, prng);
       for (const int voter : voters) send(inviter, voter);
-      int leaving = 0;
-      if (round >= 0) std::erase(voters, leaving = int{voters[random() % voters.size()]});
+      const int leaving = round < 0 ? 0 : voters[prng.below(voters.size())];
+      std::erase(voters, leaving);
       const int signer =
           std::ranges::min(voters, {}, [&](int voter) { return authority(voter).depth(); });
       promote(signer, node);
