@@ -246,6 +246,7 @@ struct Servers {
   std::map<Address, Nanos> busy_until = {};
   std::set<std::uint64_t> queued = {};  // its calls that wait at a busy one
   bool is_asking = false;               // which of them is idle
+  Nanos resend_at = {};                 // the latest turn of a call that they had no space for
 };
 
 // A call that a service has received, and not answered.

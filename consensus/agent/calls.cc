@@ -25,6 +25,8 @@ namespace {
 constexpr Nanos kCallRoomPause = milliseconds(1);
 // Each try at a full server sends the call's data again.
 constexpr Nanos kSpacePauseMin = milliseconds(50), kSpacePauseMax = seconds(2);
+// So refused calls to one name take turns at this rate, however many there are.
+constexpr std::int64_t kResentBytesPerSecond = 32 << 20;
 constexpr std::size_t kUnreadPartsBytesMax = 256 << 20;
 // A server forgets the question when it has answered, or restarts. New servers have not heard it.
 constexpr Nanos kAskInterval = milliseconds(500);
@@ -279,7 +281,12 @@ class Call final : public Source {
     }
     for (const Address& server : std::exchange(full_, {})) tried_.erase(server);
     const Nanos jitter = full_pause_ * static_cast<std::int64_t>(line.draw() % 64) / 128;
-    line.later(std::min(full_pause_ - jitter, left / 2), [call = self<Call>()] { call->send(); });
+    Nanos& latest = servers_of(agent(), name_).resend_at;
+    const Nanos turn =
+        std::max(latest, line.now()) + seconds(1) * std::ssize(data_) / kResentBytesPerSecond;
+    const Nanos pause = std::max(full_pause_ - jitter, turn - line.now());
+    if (pause < left / 2) latest = turn;
+    line.later(std::min(pause, left / 2), [call = self<Call>()] { call->send(); });
     full_pause_ = std::min(full_pause_ * 2, kSpacePauseMax);
   }
 

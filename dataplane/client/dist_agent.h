@@ -215,8 +215,8 @@ DIST_NET_API dist_agent_error_t dist_agent_extend(const dist_agent_message_t* me
 /* ---- Calls ---------------------------------------------------------------------------------- */
 
 /* Calls the agent with that name, or else one that serves it. A call that waits for a busy agent
- * moves to an idle one. It runs at most once: after an error other than DIST_AGENT_NO_RECEIVER it
- * may have been done. Closing `replies` revokes it. `replies` gives the parts, and then one
+ * moves to an idle one. It runs at most once: after an error but DIST_AGENT_NO_RECEIVER or _FULL,
+ * it may have run. Closing `replies` revokes it. `replies` gives the parts, and then one
  * DIST_AGENT_REPLY or _FAILURE. After `timeout_ms` it gives DIST_AGENT_TIMEOUT instead, and
  * DIST_AGENT_NO_RECEIVER if the agent had gone or does not serve. */
 DIST_NET_API dist_agent_error_t dist_agent_begin_call(dist_agent_t* agent, const char* name,

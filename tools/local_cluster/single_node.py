@@ -336,6 +336,11 @@ def _turn_to_stop(deployment: Deployment) -> typing.Iterator[None]:
         check_signals()
         try:
             _drain(deployment)
+        except (Failed, OSError):  # it may be interrupted, and the node has to stay up
+            with contextlib.suppress(Failed):
+                members.command(deployment, "node", "undrain", str(deployment.node))
+            raise
+        try:
             yield
         except (Failed, OSError):
             if not ignore_signals():

@@ -58,6 +58,23 @@ TEST(Calls, WaitForSpaceAtAFullAgentUntilTheirTimeout) {
   EXPECT_EQ(service->next(team.now() + seconds(5), message), DIST_AGENT_TIMEOUT);
 }
 
+TEST(Calls, ThatWaitForSpaceAreSentAgainAtALimitedRate) {
+  Team team;
+  std::shared_ptr<Source> service;
+  ASSERT_EQ(serve(team.open("full", 2), "work", "q/work", 1, team.soon(), service), DIST_AGENT_OK);
+  const std::string data(8 << 20, 'c');
+  std::vector<Call> calls(40);
+  for (Call& one : calls) {
+    ASSERT_EQ(begin_call(*team.boss, "work", bytes_in(data), team.now() + seconds(600), one),
+              DIST_AGENT_OK);
+  }
+  team.run_for(seconds(5));
+  const std::uint64_t before = team.boss->last_call;  // each sending takes a number
+  team.run_for(seconds(5));
+  EXPECT_GT(team.boss->last_call, before);
+  EXPECT_LE(team.boss->last_call - before, 21U) << "32 MiB a second";
+}
+
 TEST(Calls, AvoidAnAgentThatRunsALongJob) {
   Team team;
   const auto handler = [](const Message& one) {

@@ -5,7 +5,7 @@
 //
 // The tables below hold a seed for each mistake, in direct mode. A change of the code or of the
 // simulator changes all runs. If a seed then misses its mistake, the program searches seeds 1 to N
-// (default: 2,000) and prints one that finds it, for the table. That world has to hold without the
+// (default: 10,000) and prints one that finds it, for the table. That world has to hold without the
 // mistake.
 #include <algorithm>
 #include <cinttypes>
@@ -37,7 +37,7 @@ struct Known {
 
 constexpr Known<Bug> kCoreBugs[] = {
     {Bug::kVoteNotDurable, "vote_not_durable", 1},
-    {Bug::kLeadsBeforeOwnVoteIsDurable, "leads_before_own_vote_is_durable", 33},
+    {Bug::kLeadsBeforeOwnVoteIsDurable, "leads_before_own_vote_is_durable", 16},
     {Bug::kTermNotDurable, "term_not_durable", 1},
     {Bug::kAcknowledgedBeforeFlush, "acknowledged_before_flush", 1},
     {Bug::kOldTermCommittedByCounting, "old_term_committed_by_counting", 4},
@@ -45,28 +45,28 @@ constexpr Known<Bug> kCoreBugs[] = {
     {Bug::kUpToDateByLengthOnly, "up_to_date_by_length_only", 37},
     {Bug::kPreVoteSkipped, "pre_vote_skipped", 2},
     {Bug::kVotesTwice, "votes_twice", 5},
-    {Bug::kUnmatchedCommitLearned, "unmatched_commit_learned", 37},
+    {Bug::kUnmatchedCommitLearned, "unmatched_commit_learned", 2310},
     {Bug::kNoPreviousCheck, "no_previous_check", 37},
     {Bug::kRejectCounted, "reject_counted", 1},
     {Bug::kHeartbeatCommitsBeyondMatch, "heartbeat_commits_beyond_match", 2},
     {Bug::kAppendCommitsBeyondMatch, "append_commits_beyond_match", 1},
     {Bug::kConflictKept, "conflict_kept", 7},
     {Bug::kStaleLeaderReads, "stale_leader_reads", 37},
-    {Bug::kReadBeforeFirstCommit, "read_before_first_commit", 88},
-    {Bug::kLeaseWithoutDrift, "lease_without_drift", 1049},
-    {Bug::kLeaseNotPromised, "lease_not_promised", 921},
+    {Bug::kReadBeforeFirstCommit, "read_before_first_commit", 30},
+    {Bug::kLeaseWithoutDrift, "lease_without_drift", 1382},
+    {Bug::kLeaseNotPromised, "lease_not_promised", 218},
     {Bug::kNoPromiseAfterRestart, "no_promise_after_restart", 218},
-    {Bug::kPromiseOfOneTerm, "promise_of_one_term", 377},
-    {Bug::kPromiseShortened, "promise_shortened", 115},
-    {Bug::kLeaseKeptInTransfer, "lease_kept_in_transfer", 122},
+    {Bug::kPromiseOfOneTerm, "promise_of_one_term", 860},
+    {Bug::kPromiseShortened, "promise_shortened", 4250},
+    {Bug::kLeaseKeptInTransfer, "lease_kept_in_transfer", 24},
     {Bug::kZoneRuleIgnored, "zone_rule_ignored", 7},
-    {Bug::kJointOutgoingIgnored, "joint_outgoing_ignored", 1},
+    {Bug::kJointOutgoingIgnored, "joint_outgoing_ignored", 47},
     {Bug::kLearnersVote, "learners_vote", 11},
     {Bug::kChangeBeforeLastIsApplied, "change_before_last_is_applied", 19},
-    {Bug::kChunkGapTaken, "chunk_gap_taken", 40},
-    {Bug::kSnapshotOverNewer, "snapshot_over_newer", 7},
+    {Bug::kChunkGapTaken, "chunk_gap_taken", 164},
+    {Bug::kSnapshotOverNewer, "snapshot_over_newer", 4},
     {Bug::kSnapshotTakenForMatch, "snapshot_taken_for_match", 37},
-    {Bug::kReluctanceIgnored, "reluctance_ignored", 21, true},
+    {Bug::kReluctanceIgnored, "reluctance_ignored", 54, true},
 };
 // look_for_late_change() and look_for_short_promise() have the other two.
 static_assert(std::size(kCoreBugs) == kBugs - 3, "one line for each");
@@ -80,25 +80,25 @@ constexpr Known<durable::Bug> kLogBugs[] = {
     {durable::Bug::kDataNotFlushed, "data_not_flushed", 13},
     {durable::Bug::kHardStateLeftOut, "hard_state_left_out", 11},
     {durable::Bug::kRestoreKeepsEntries, "restore_keeps_entries", 4},
-    {durable::Bug::kGoesBeforeNextIsDurable, "goes_before_next_is_durable", 513},
+    {durable::Bug::kGoesBeforeNextIsDurable, "goes_before_next_is_durable", 743},
     {durable::Bug::kReleasedTooEarly, "released_too_early", 3},
     {durable::Bug::kTailNotWrittenAgain, "tail_not_written_again", 49},
     {durable::Bug::kCutNotZeroed, "cut_not_zeroed", 64},
-    {durable::Bug::kChecksumIgnored, "checksum_ignored", 34},
-    {durable::Bug::kOldLifeTaken, "old_life_taken", 29},
+    {durable::Bug::kChecksumIgnored, "checksum_ignored", 4},
+    {durable::Bug::kOldLifeTaken, "old_life_taken", 31},
     {durable::Bug::kDamageTakenForTornTail, "damage_taken_for_torn_tail", 37},
     {durable::Bug::kTornTailTakenForDamage, "torn_tail_taken_for_damage", 19},
     {durable::Bug::kHardStateOfHeader, "hard_state_of_header", 1},
-    {durable::Bug::kDroppedEntriesKept, "dropped_entries_kept", 33},
+    {durable::Bug::kDroppedEntriesKept, "dropped_entries_kept", 29},
     {durable::Bug::kOlderSnapshotTaken, "older_snapshot_taken", 29},
-    {durable::Bug::kLossForgotten, "loss_forgotten", 251},
+    {durable::Bug::kLossForgotten, "loss_forgotten", 82},
     {durable::Bug::kAnsweredBeforeStored, "answered_before_stored", 1},
-    {durable::Bug::kReadBeforeApplied, "read_before_applied", 1},
+    {durable::Bug::kReadBeforeApplied, "read_before_applied", 7},
     {durable::Bug::kSessionsLostInSnapshot, "sessions_lost_in_snapshot", 4},
     {durable::Bug::kChangeDoneWhenProposed, "change_done_when_proposed", 11},
     {durable::Bug::kOwnSnapshotFirst, "own_snapshot_first", 25, true},
     {durable::Bug::kClockBeginsAnew, "clock_begins_anew", 23, true},
-    {durable::Bug::kDamagedSnapshotKept, "damaged_snapshot_kept", 391, true},
+    {durable::Bug::kDamagedSnapshotKept, "damaged_snapshot_kept", 478, true},
 };
 
 struct Situated {
@@ -116,7 +116,7 @@ static_assert(std::size(kLogBugs) + std::size(kSituatedBugs) == durable::kBugs -
               "one line for each");
 
 struct Options {
-  std::uint64_t search = 2'000;
+  std::uint64_t search = 10'000;
   unsigned processes = 2;
   std::string only;
   bool explains = false;

@@ -19,6 +19,8 @@ namespace {
 using nlohmann::json;
 
 constexpr std::uint64_t kReadBytesMin = 1 << 20;
+// A frozen disk never finishes its snapshot, and a scheduled backup has to fail then.
+constexpr Nanos kSnapshotWaitMax = seconds(600);
 
 // The path is idle for one round trip in each read. So reads grow until they take several round
 // trips, but stay well within the timeout.
@@ -49,7 +51,7 @@ absl::StatusOr<std::uint64_t> copy_pages(Session& session, backup::FileWriter& f
     const auto answer = ask_consensus(session, "backup.read", params);
     // The node begins only after the snapshot that it is writing.
     if (next == 1 && absl::IsDeadlineExceeded(answer.status()) && is_rpc_error(answer.status()) &&
-        !session.settings.timeout_seconds) {
+        !session.settings.timeout_seconds && asked_at - begun_at < kSnapshotWaitMax) {
       session.tell("waits: the node has to finish a snapshot first");
       continue;
     }
