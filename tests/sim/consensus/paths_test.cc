@@ -110,8 +110,8 @@ class Cluster {
   std::int64_t rounds_of_lag() {
     const std::uint64_t last = world.node(world.leader()).raft().log().last_index().value;
     std::uint64_t least = last;
-    for (std::uint16_t id = 1; id <= world.scenario().voters; ++id)
-      least = std::min(least, world.node(NodeId{id}).raft().log().last_index().value);
+    for (const NodeId id : world.nodes())
+      least = std::min(least, world.node(id).raft().log().last_index().value);
     return static_cast<std::int64_t>((last - least) / kWriters);
   }
   void expect_steady_writes() {
