@@ -70,9 +70,14 @@ def await_links(deployment: Deployment, peers: dict[int, str]) -> None:
                                    for node, address in peers.items())), None)
         return fault is None
 
+    def have_begun() -> bool:
+        return are_up() or peers.keys() <= running_nodes(deployment)
+
     try:
-        until(are_up, deployment.patience, "links", report=lambda waited: say(
-            f"         waiting for links, {waited} of at most {deployment.patience} s"))
+        # A link that comes up late still needs time to probe its path.
+        for condition, what in ((have_begun, "links"), (are_up, "the paths' MTU")):
+            until(condition, deployment.patience, what, report=lambda waited: say(
+                f"         waiting for {what}, {waited} of at most {deployment.patience} s"))
     except TimedOut as late:
         raise fault or late from None
 
@@ -83,7 +88,7 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
     fix = (f"allow UDP ports {LINK_PORT} and {DISCOVERY_PORT} between all nodes, in both "
            "directions; " + ("check the card's cable and network" if deployment.card
                              else "behind NAT, add --advertise with the outer address"))
-    if link is None and not deployment.card:
+    if (link is None or link["state"] != "up") and not deployment.card:
         try:
             addresses.toward(address)
         except Failed as failed:
@@ -195,7 +200,9 @@ def promote_as_needed(deployment: Deployment, leaving: int = 0) -> None:
 def issuers(deployment: Deployment) -> set[int]:
     """The running nodes that can sign certificates."""
     found = call(deployment, "cluster.members")["members"]
-    return {one["node_id"] for one in found if one.get("can_issue")} & running_nodes(deployment)
+    # The link to a node that has just stopped is still up for a moment.
+    return running_nodes(deployment) & {one["node_id"] for one in found
+                                        if one.get("can_issue") and one.get("gossip") != "left"}
 
 
 def revoke_self(deployment: Deployment) -> None:

@@ -173,7 +173,7 @@ def test_a_machine_behind_nat_joins_invites_and_moves(scene):
               f"nft add rule ip nat out oif eth0 ip saddr {inner} snat to {b.ip}")
     token = a.invite()
     assert "--advertise" in b.join(token, f"--address {inner} --patience 6", code=1).text()
-    b.join(token, f"--address {inner} --advertise {b.ip}")
+    b.join(token, f"--address {inner} --advertise {b.ip} --patience 60")
     c.join(a.invite())
     assert links_up(c) == {1: a.ip, 2: b.ip} and b.invite().startswith(f"'{b.ip}:")
     check_work(b, c)

@@ -150,7 +150,7 @@ def test_a_killed_join_continues(scene):
     # The markers as they are after a kill at the last step of init, and before a join's request.
     a.run("ringroad registry put kept yes; echo stage=new >>$DIR/deployment; ringroad-deploy init")
     c.run("echo stage=enrolling >>$DIR/deployment")
-    c.join(a.invite())
+    c.join(a.invite(), "--patience 60")  # the others first have to give up node 3 at this address
     assert c.members() == ([1, 2, 4], []) and c.run("ringroad registry get kept").out == ["yes"]
     for machine in (a, b, c):  # only the last one keeps its key
         assert ("keep " in machine.run("ringroad-deploy destroy").text()) == (machine is c)
