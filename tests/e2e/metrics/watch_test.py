@@ -269,11 +269,11 @@ def test_each_state_of_streams_fires_its_alert(scene):
     as_agent(scene, "t = me.topic('news', keep='1 GiB', timeout=60); "
              "[t.publish(*[b'x' * 50_000] * 20, timeout=60) for _ in range(120)]")
     with cluster.fault("files are cut behind a slow link", "RingroadStreamsRepairing"):
-        cluster.fabric("set", "2->*", "delay=50ms")
+        cluster.fabric("set", "*->2", "rate=10M")
         empty_files(2, 10)
         cluster.dataplanes[2].end(60)
         cluster.dataplanes[2] = scene.dataplane(cluster.configs[2])
-    cluster.fabric("set", "2->*", "none")
+    cluster.fabric("set", "*->2", "none")
     wait(lambda: not cluster.prometheus.is_firing("RingroadStreamsRepairing"), 60, "the repair")
     with cluster.fault("a file is cut on all members", "RingroadStreamsLost"):
         for node in cluster.ids:
@@ -317,19 +317,20 @@ def fill(disk):
 def test_a_flooded_port_and_a_full_disk_fire_their_alerts(scene):
     disk = scene.path("log-1")
     os.mkdir(disk)
-    has_disk = scene.run("mount", "-t", "tmpfs", "-o", "size=64m", "ringroad-e2e", disk).code == 0
+    has_disk = scene.run("mount", "-t", "tmpfs", "-o", "size=256m", "ringroad-e2e", disk).code == 0
     if has_disk:
         scene.at_end.callback(lambda: scene.run("umount", "-l", disk))
     # DPDK's null device has packets without end.
     cluster = Watched(scene, ids=(1,), ports=[{"kind": "nic", "device": "net_null0"}],
-                      eal_extra=["--vdev", "net_null0"])  # fmt: skip
+                      eal_extra=["--vdev", "net_null0"], is_healthy=False)  # fmt: skip
     cluster.await_alerts("packets for others flood the port", "RingroadLcoreBusy")
     if not has_disk:
         # So that the last test does not miss them.
         Watched.fired.update(("RingroadDiskFull", "RingroadStreamsDiskFull"))
         raise Skip("a full disk: this machine mounts no tmpfs")
-    with cluster.fault("a small disk gets a stream", "RingroadStreamsDiskFull"):
-        cluster.ask("topic", "declare", "news", "--node", 1, "--timeout", 60)
+    cluster.ask("topic", "declare", "news", "--node", 1, "--timeout", 60)
+    with cluster.fault("less than 128 MiB are free", "RingroadStreamsDiskFull"):
+        pathlib.Path(disk, "half").write_bytes(bytes(130 << 20))
     with cluster.fault("the disk of a log is full", "RingroadDiskFull"):
         fill(disk)
         scene.generator("consensus", "--node", cluster.configs[1], "--size", "32000", "--duration",

@@ -26,7 +26,8 @@ class Watched:
 
     fired = set()
 
-    def __init__(self, scene, ids=(1, 2, 3), days=None, byzantine=False, **changes):
+    def __init__(self, scene, ids=(1, 2, 3), days=None, byzantine=False, is_healthy=True,
+                 **changes):
         self.scene, self.ids, self.is_encrypted = scene, ids, bool(days)
         if days:
             self.certify("tls", "--days", days)
@@ -35,7 +36,8 @@ class Watched:
         self.configs = {node: self.config(node, **changes) for node in ids}
         self.dataplanes = dict(zip(ids, scene.dataplanes(self.configs.values())))
         self.controls = dict(zip(ids, scene.controls(self.configs.values())))
-        scene.ready(self.configs.values())
+        if is_healthy:
+            scene.ready(self.configs.values())
         rules = f"{monitoring.write(scene, '--faster', FASTER)}/ringroad-alerts.yml"
         self.begun = time.monotonic()
         self.prometheus = Prometheus(scene, map(self.metrics_of, ids), [rules])
