@@ -84,9 +84,9 @@ def test_agents_and_lists_work_while_a_program_has_filled_the_registry(scene):
     assert revision() == before
     cli(scene, "queue submit q job --name late")
     assert cli(scene, "queue take q -c 1") == "job"
-    for unit in ("leases", "bytes"):
-        harness.wait(lambda: f"its limit of {unit}" in cli(scene, "cluster status", code=None), 20,
-                     unit)
+    for table in ("leases", "key_bytes"):
+        harness.wait(lambda: f"table {table} is full" in cli(scene, "cluster status", code=None),
+                     20, table)
 
 
 def test_no_program_waits_for_a_pipe_or_reads_a_capture_that_is_not_ethernet(scene):
