@@ -282,7 +282,9 @@ void Link::on_time(Nanos now) {
 void Link::forgive_pause(Nanos now) {
   const Nanos pause = now - find_deadline();
   if (is_owed_ && pause >= dead_after_ / kPauseParts) {
-    owed_since_ = std::min(now, owed_since_ + pause);
+    // The pause may have begun long before the deadline. A peer gets at least one probe.
+    const bool is_unprobed = probe_count_ == 0 && sent_.count() > 0;
+    owed_since_ = is_unprobed ? now : std::min(now, owed_since_ + pause);
   }
 }
 

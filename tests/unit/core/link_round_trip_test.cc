@@ -89,6 +89,24 @@ TEST(LinkRoundTrip, AnOutageOrAPauseOfThePeerLeavesNoTrace) {
   }
 }
 
+// A sample that spans one pause can put the next probe behind the peer's deadline.
+TEST(LinkRoundTrip, RepeatedPausesOfBothEndsEndNoSession) {
+  for (int run_ms = 1; run_ms <= 40; ++run_ms) {
+    for (const bool is_streaming : {false, true}) {
+      DelayedPair pair(milliseconds(4));
+      pair.run(seconds(1), is_streaming);
+      for (int pause = 0; pause < 4; ++pause) {
+        (void)pair.a->send("one");
+        pair.run(milliseconds(1));
+        pair.now = pair.now + milliseconds(1'500);
+        pair.run(milliseconds(run_ms), is_streaming);
+      }
+      pair.run(milliseconds(100));
+      ASSERT_EQ(pair.of_a().sessions, 1u) << run_ms << " ms between the pauses, " << is_streaming;
+    }
+  }
+}
+
 TEST(LinkRoundTrip, AQueueCountsInTheTimeThatAPeerHasToAnswer) {
   DelayedPair pair(milliseconds(2));
   pair.run(seconds(1));
