@@ -318,9 +318,21 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     return 0
 
 
+def _undo_drain(deployment: Deployment, status_before: Json) -> None:
+    """A node that the operator had drained stays drained."""
+    if not status_before["drained"]:
+        with contextlib.suppress(Failed):
+            members.command(deployment, "node", "undrain", str(deployment.node))
+
+
 def _drain(deployment: Deployment) -> None:
-    if len(members.call(deployment, "raft.status")["voters"]) > 1:
-        members.command(deployment, "node", "drain", str(deployment.node))
+    status = members.call(deployment, "raft.status")
+    try:
+        if len(status["voters"]) > 1:
+            members.command(deployment, "node", "drain", str(deployment.node))
+    except (Failed, OSError):  # it may be interrupted, and the node has to stay up
+        _undo_drain(deployment, status)
+        raise
 
 
 @contextlib.contextmanager
@@ -334,12 +346,7 @@ def _turn_to_stop(deployment: Deployment) -> typing.Iterator[None]:
         if not has_turn:  # restarts are also the fix for settings that stall all writes
             warn("the node got no turn, and restarts without one: do not restart another one now")
         check_signals()
-        try:
-            _drain(deployment)
-        except (Failed, OSError):  # it may be interrupted, and the node has to stay up
-            with contextlib.suppress(Failed):
-                members.command(deployment, "node", "undrain", str(deployment.node))
-            raise
+        _drain(deployment)
         try:
             yield
         except (Failed, OSError):
@@ -397,8 +404,7 @@ def _remove_member(deployment: Deployment, status: Json) -> Json:
         say(f"remove   node {node}, once the others have all of its entries")
         return members.command(deployment, "cluster", "remove", str(node))
     except Failed as failed:
-        with contextlib.suppress(Failed):
-            members.command(deployment, "node", "undrain", str(node))
+        _undo_drain(deployment, status)
         raise Failed(f"{failed}\nnode {node} runs on, with its data",
                      f"start the nodes that are down, and run this again. If ringroad raft status "
                      f"on another node no longer lists it: {DEPLOY} destroy") from None

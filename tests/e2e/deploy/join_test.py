@@ -294,7 +294,13 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
         machine.eventually("test -s $DIR/tls/node/crl.pem")
     b.eventually("ringroad cluster status")
     c.run("ringroad-deploy stop")
-    assert "runs on, with its data" in b.run("ringroad-deploy leave", 1).text()
+    node = b.run("ringroad raft status -j").json()["node_id"]
+    for drained in (False, True):  # a refused leave undoes only its own drain
+        if drained:
+            b.run(f"ringroad node drain {node} --force")
+        assert "runs on, with its data" in b.run("ringroad-deploy leave", 1).text()
+        assert b.run("ringroad raft status -j").json()["drained"] == drained
+    b.run(f"ringroad node undrain {node}")
     assert "ready" in c.run("ringroad-deploy start; ringroad-deploy logs control").text()
     for leaving in (b, c):
         leaving.eventually("ringroad cluster status")
