@@ -15,8 +15,7 @@ import typing
 import measure
 import nic_figures
 from measure import Context, Json
-from program_figures import EMBEDDED_UDP
-from topologies import Topology
+from topologies import Topology, ringroad, veth
 from user_programs import Load
 
 from local_cluster.waiting import until
@@ -92,7 +91,8 @@ def _profile(context: Context, topology: Topology, load: Load, counted: str) -> 
 def count(context: Context, load: Load, role: str) -> Json:
     if not shutil.which("valgrind"):
         raise measure.NotMeasured("valgrind is not installed: run tools/setup --tests")
-    with EMBEDDED_UDP.opener(context) as topology:
+    # valgrind refuses the address space that DPDK reserves for hugepages.
+    with ringroad(veth, "udp", embedded=True, memory={"mode": "none"})(context) as topology:
         return per_frame(_profile(context, topology, load, role), role)
 
 

@@ -81,8 +81,8 @@ def _load(context: Context, topology: topologies.Topology, pairs: int, seconds: 
         time.sleep(seconds)
         after, ended = _next_count(topology) if with_rate else (0, seconds)
         for sink in checking:
-            if sink.err:
-                raise measure.NotMeasured(f"a sink failed: {sink.err[-1]}")
+            if errors := [line for line in sink.err if line != "measures"]:
+                raise measure.NotMeasured(f"a sink failed: {errors[-1]}")
     return (after - before) / (ended - began)
 
 

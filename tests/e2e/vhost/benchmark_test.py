@@ -28,5 +28,13 @@ def test_messages_of_varying_size_arrive_whole_on_both_sides_of_a_row(scene):
     assert "TLS 1.3" in mixed["baseline"] and mixed["ratio"] > 0, mixed
 
 
+def test_the_load_on_several_lcores_is_measured(scene):
+    run = scene.start("perf", sys.executable, f"{harness.TREE}/perf/run", "--json", "--build-dir",
+                      scene.build, "--rounds", 1, "--seconds", 0.5, "--only", "lcores.local")
+    assert run.finish(240) == 0, run.text()
+    (local,) = json.loads("".join(run.out))
+    assert local["ratio"] > 0, local
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])
