@@ -113,7 +113,7 @@ static bool succeeds(Team* team, const char* call, dist_agent_error_t error) {
   if (error == DIST_AGENT_OK) return true;
   team->code = fail(kExitFailed,
                     "%s: %s\n"
-                    "  fix: tools/deploy_distributed.sh deploy %s    whose nodes keep queues",
+                    "  fix: ringroad deploy %s    whose nodes keep queues",
                     call, dist_agent_last_error(), deploy_options(team->demo));
   return false;
 }

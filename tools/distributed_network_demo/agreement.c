@@ -20,7 +20,7 @@ int report_registry_error(const Demo* demo, const char* call, dist_registry_erro
   if (error == DIST_REGISTRY_NO_CONSENSUS) {
     return fail(kExitFailed,
                 "%s: %s\n"
-                "  fix: tools/deploy_distributed.sh deploy %s    whose nodes agree",
+                "  fix: ringroad deploy %s    whose nodes agree",
                 call, text, deploy_options(demo));
   }
   return fail(error == DIST_REGISTRY_DISCONNECTED ? kExitUnreachable : kExitFailed,

@@ -124,7 +124,7 @@ int run_broadcast(Demo* demo) {
   if (demo->node.peer_count == 0) {
     return fail(kExitFailed,
                 "a cluster of one node has nobody to broadcast to\n"
-                "  fix: tools/deploy_distributed.sh deploy --cluster-size 3");
+                "  fix: ringroad deploy --cluster-size 3");
   }
   printf(
       "dist_net_broadcast_message     %d a second, one call for all %u other nodes; each sends a\n"

@@ -32,7 +32,7 @@ static uint64_t bit_of(uint32_t node) { return (uint64_t)1 << (node - 1); }
 static int refuse_cluster(const char* why) {
   return fail(kExitFailed,
               "%s\n"
-              "  fix: tools/deploy_distributed.sh deploy --byzantine --cluster-size 4    (destroy "
+              "  fix: ringroad deploy --byzantine --cluster-size 4    (destroy "
               "this deployment first)",
               why);
 }

@@ -64,7 +64,7 @@ int attach(Demo* demo) {
   if (error != DIST_NET_SUCCESS) {
     return fail(error == DIST_NET_CONFIGURATION ? kExitUsage : kExitUnreachable,
                 "%s\n"
-                "  fix: tools/deploy_distributed.sh deploy %s    or name a running "
+                "  fix: ringroad deploy %s    or name a running "
                 "node with --config FILE",
                 dist_net_last_error(), deploy_options(demo));
   }

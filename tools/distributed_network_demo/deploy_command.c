@@ -1,6 +1,7 @@
 #include "tools/distributed_network_demo/deploy_command.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -8,10 +9,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static const char kScript[] = "tools/deploy_distributed.sh";
+/* The program of the demo's own installation or build. PATH may lead to another release. */
+static void find_deploy_program(char* path, size_t size) {
+  char own[PATH_MAX] = "";
+  if (readlink("/proc/self/exe", own, sizeof own - 1) > 0) *strrchr(own, '/') = '\0';
+  snprintf(path, size, "%s/ringroad-deploy", own);
+  if (access(path, X_OK) != 0) snprintf(path, size, "%s/../../bin/ringroad-deploy", own);
+}
 
 void print_command(const char* front, const DeployCommand* command) {
-  printf("%-30s %s %s %u", front, kScript, command->verb, command->node);
+  printf("%-30s ringroad deploy %s %u", front, command->verb, command->node);
   const char* const quote = strpbrk(command->directory, " []") != NULL ? "'" : "";
   if (command->directory[0] != '\0') {
     printf(" --directory %s%s%s", quote, command->directory, quote);
@@ -23,7 +30,9 @@ void print_command(const char* front, const DeployCommand* command) {
 void begin_command(DeployCommand* command) {
   char node[12];
   snprintf(node, sizeof node, "%u", command->node);
-  const char* words[] = {kScript, command->verb, node, "--directory", command->directory, NULL};
+  char program[PATH_MAX + 32];
+  find_deploy_program(program, sizeof program);
+  const char* words[] = {program, command->verb, node, "--directory", command->directory, NULL};
   if (command->directory[0] == '\0') words[3] = NULL;
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
@@ -37,11 +46,11 @@ void begin_command(DeployCommand* command) {
   posix_spawnattr_setsigmask(&attributes, &none);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETPGROUP);
   const int error =
-      posix_spawn(&command->child, kScript, &files, &attributes, (char* const*)words, environ);
+      posix_spawn(&command->child, program, &files, &attributes, (char* const*)words, environ);
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   command->state = error == 0 ? kRunning : kFailed;
-  if (error != 0) printf("! %s cannot be run from here: %s\n", kScript, strerror(error));
+  if (error != 0) printf("! %s cannot be run: %s\n", program, strerror(error));
 }
 
 bool poll_command(DeployCommand* command, bool waits) {

@@ -1,5 +1,4 @@
-/* Runs a command of tools/deploy_distributed.sh on the demo's deployment, beside the demo. The path
- * is that from the top of the source tree, as in all of the demo's hints. */
+/* Runs a command of `ringroad deploy` on the demo's deployment, while the demo goes on. */
 #ifndef RINGROAD_DEMO_DEPLOY_COMMAND_H
 #define RINGROAD_DEMO_DEPLOY_COMMAND_H
 

@@ -34,8 +34,8 @@ static void print_how_to(const Failover* run) {
     return;
   }
   printf(
-      "now, from another terminal     tools/deploy_distributed.sh stop %u dataplane\n"
-      "and, when you have seen it     tools/deploy_distributed.sh start %u dataplane\n",
+      "now, from another terminal     ringroad deploy stop %u dataplane\n"
+      "and, when you have seen it     ringroad deploy start %u dataplane\n",
       run->leader, run->leader);
 }
 

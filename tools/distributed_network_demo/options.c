@@ -35,7 +35,7 @@ static void print_help(FILE* out) {
       "demo are not read, and the demo reports that.\n"
       "\n"
       "Example\n"
-      "  tools/deploy_distributed.sh deploy --cluster-size 3\n"
+      "  ringroad deploy --cluster-size 3\n"
       "  distributed_network_demo --node-id 2 --scenario 1 --duration 10 &\n"
       "  distributed_network_demo --node-id 1 --scenario 1 --duration 10\n"
       "\n"

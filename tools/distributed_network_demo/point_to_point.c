@@ -244,8 +244,7 @@ static void explain(const PointToPoint* run) {
 int run_point_to_point(Demo* demo, bool balances) {
   PointToPoint run = {.demo = demo, .balances = balances, .to = next_node(&demo->node)};
   if (balances && load_balancer_init() != DIST_NET_SUCCESS) {
-    return fail(kExitFailed, "%s\n  fix: tools/deploy_distributed.sh deploy --cluster-size 3",
-                dist_net_last_error());
+    return fail(kExitFailed, "%s\n  fix: ringroad deploy --cluster-size 3", dist_net_last_error());
   }
   int code = bind_type(kQuestion, "questions");
   if (code == -1) code = bind_type(kAnswer, "answers");

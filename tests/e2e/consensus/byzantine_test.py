@@ -303,7 +303,7 @@ def test_the_demo_makes_a_node_of_a_deployment_lie(scene: Scene) -> None:
             nodes = deployment.succeed("status", "--json").json()["nodes"]
             return [node["node_id"] for node in nodes if node["lies"]]
 
-        shown = demo(scene, 1, 6, 600, prefix=["env", "-C", harness.TREE])
+        shown = demo(scene, 1, 6, 600, prefix=["env", "-C", "/"])
         shown.wait_for("node 2 is a proven liar")
         shown.wait_for("node 2 lies now")
         assert liars() == [2]

@@ -160,7 +160,7 @@ def test_a_follower_that_plays_failover_tells_how_long_the_leaders_death_was_fel
     cluster = Cluster(scene)
     leader = cluster.leader()
     watching = demo(scene, cluster.others(leader)[0], 5, 600)
-    watching.wait_for(f"deploy_distributed.sh stop {leader} dataplane")
+    watching.wait_for(f"ringroad deploy stop {leader} dataplane")
     wait(lambda: any(re.match(r" +1 +[\d,]+ +node", line) for line in watching.out), 20, "a line",
          watching)  # fmt: skip
     cluster.kill(leader)
