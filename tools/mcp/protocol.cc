@@ -150,7 +150,7 @@ Request parse_request(std::string_view line) {
 void RequestLine::add(char byte) {
   if (is_too_long_) return add_to_outline(byte);
   text_ += byte;
-  if (text_.size() <= control::kRpcLineBytesMax) return;
+  if (text_.size() <= bytes_max_) return;
   is_too_long_ = true;
   for (const char earlier : std::exchange(text_, {})) add_to_outline(earlier);
 }
@@ -173,7 +173,7 @@ void RequestLine::add_to_outline(char byte) {
 }
 
 std::optional<Request> RequestLine::take() {
-  const RequestLine line = std::exchange(*this, {});
+  const RequestLine line = std::exchange(*this, RequestLine(bytes_max_));
   if (line.text_.find_first_not_of(" \t\r") == std::string::npos) return std::nullopt;
   Request request = parse_request(line.text_);
   if (!line.is_too_long_) return request;

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "control/rpc/message.h"
 #include "nlohmann/json.hpp"
 #include "tools/ringroad/formats/fields.h"
 
@@ -78,6 +79,8 @@ Request parse_request(std::string_view line);
 // that the error can have the request's id. Clients often write the id behind the parameters.
 class RequestLine {
  public:
+  explicit RequestLine(std::size_t bytes_max = control::kRpcLineBytesMax) : bytes_max_(bytes_max) {}
+
   void add(char byte);
   // Starts the next line. Nothing: this one was blank.
   std::optional<Request> take();
@@ -85,6 +88,7 @@ class RequestLine {
  private:
   void add_to_outline(char byte);
 
+  std::size_t bytes_max_;
   std::string text_;  // once it is too long: with a 0 for each nested object or array
   bool is_too_long_ = false, is_in_string_ = false, is_escaped_ = false;
   std::int64_t depth_ = 0;

@@ -1,16 +1,19 @@
 // What control gets from other processes: a program's results of balanced requests, the file of
-// discovered peers, a peer's request for a certificate or answer to one, and its revocation
-// lists. The first byte chooses.
+// discovered peers, a peer's request for a certificate or answer to one, its revocation lists, and
+// the audit log that an earlier process left. The first byte chooses.
 #include <sys/socket.h>
 
 #include <cmath>
 
+#include "control/audit/audit_file.h"
 #include "control/balance/result_socket.h"
 #include "control/discovery/peer_file.h"
 #include "control/tls/authority_folder.h"
 #include "control/tls/list_exchange.h"
 #include "control/tls/renewal.h"
 #include "dataplane/base/check.h"
+#include "dataplane/system/file.h"
+#include "dataplane/system/text.h"
 #include "dataplane/system/unix_socket.h"
 #include "tests/temporary_directory.h"
 
@@ -81,12 +84,24 @@ void exchange_lists(const std::string& folder, Bytes bytes) {
   }
 }
 
+// What is in the file stays. A new line follows it, unless the file is refused.
+void continue_audit_log(const std::string& path, Bytes bytes) {
+  const std::string_view before(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  std::ofstream(path) << before;
+  AuditFile file(path, NodeId{1}, 0);
+  file.write(seconds(1), "start", AuditFields::object());
+  const std::string after = read_file(path, 1 << 20).value();
+  RR_CHECK(after.starts_with(before) && file.state().fault.empty() == (after != before));
+  if (after != before) RR_CHECK(read_audit_record(split_lines(after).back()).has_value());
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   static const TemporaryDirectory kDirectory;
   if (size == 0) return 0;
   const Bytes bytes = std::as_bytes(std::span(data, size)).subspan(1);
+  if (data[0] == 'a') continue_audit_log(kDirectory / "audit.log", bytes);
   if (data[0] == 'b') report(kDirectory / "balance.sock", bytes);
   if (data[0] == 'p') read_peers(kDirectory / "peers", bytes);
   if (data[0] == 'r') renew(kDirectory / "ca", bytes);

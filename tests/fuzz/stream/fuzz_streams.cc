@@ -1,5 +1,6 @@
 // Fuzzes all that streams read. The input is a row of steps, each with a letter in front: commands
-// made from a few numbers, any bytes as a command, a peer's message, a note, an entry or a file.
+// made from a few numbers, any bytes as a command, a peer's message, a note, an entry, a file, or
+// a change to the state's snapshot.
 //
 // Invariants: a snapshot gives the state back, and a changed one is refused; what decodes has this
 // one encoding; a file gives only intact entries, and only their digests.
@@ -10,6 +11,7 @@
 #include "consensus/stream/store.h"
 #include "dataplane/host/permits.h"
 #include "tests/fuzz/input.h"
+#include "tests/fuzz/snapshot/changed_snapshot.h"
 #include "tests/unit/log/memory_file_system.h"
 #include "tests/unit/stream/index_commands.h"
 
@@ -83,6 +85,32 @@ void queue_command(Driven& driven, fuzz::Input& input, const Request& model) {
   driven.apply(made);
   std::array<std::byte, 200> answer{};
   (void)driven.machine().query(encoded(made), answer);
+}
+
+// Of level 7: a member reports its wall clock, or holds its programs' leases while it restarts.
+void time_command(Driven& driven, fuzz::Input& input) {
+  const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
+  const unsigned choice = small(4), member = 1 + small(3), term = 1 + small(3), detail = small(8);
+  const Nanos time = seconds(small(100));
+  driven.apply(raise_level(kLevelResults.value));
+  if (choice == 3) {
+    driven.apply({.kind = Kind::kHoldLeases, .after = detail, .limit = member, .time = time});
+    return;
+  }
+  const Request report{.kind = Kind::kReportClock,
+                       .revision = Revision{choice},
+                       .position = LogPosition{detail},
+                       .after = term,
+                       .limit = member,
+                       .time = time};
+  (void)driven.machine().apply(next(driven.machine().applied()), Term{term}, encoded(report));
+}
+
+void check_changed_snapshot(Driven& driven, fuzz::Input& input) {
+  auto snapshot = snapshot_of(driven.machine());
+  input.patch(snapshot);
+  correct_hash(snapshot);
+  check_reading(snapshot, 100);
 }
 
 void command(Driven& driven, fuzz::Input& input) {
@@ -286,6 +314,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
     if (step >= 0x80) command(driven, input);
     if (step == 'n') check_built_note(input);
+    if (step == 's') check_changed_snapshot(driven, input);
+    if (step == 't') time_command(driven, input);
     if (step < 0x60) {
       driven.apply(raise_level(step % 16 == 15 ? 6 : 4));
       auto built = random_index_command(

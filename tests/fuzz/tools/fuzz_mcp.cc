@@ -41,6 +41,19 @@ Request try_message(std::string_view line) {
   return request;
 }
 
+// The refusal of a line that is too long has the request's id.
+void try_long_line(std::string_view text, const Request& whole) {
+  constexpr std::size_t kBytesMax = 16, kOutlineBytesMax = 4'096;
+  RequestLine line(kBytesMax);
+  for (const char byte : text) line.add(byte);
+  const std::optional<Request> taken = line.take();
+  RR_CHECK(!line.take());
+  if (!taken || text.size() <= kBytesMax) return;
+  check_line(fault_line(taken->id.value(), taken->fault.value()));
+  if (whole.id && !whole.fault && whole.batch.empty() && text.size() <= kOutlineBytesMax)
+    RR_CHECK(taken->id == whole.id);
+}
+
 void try_http(const control::HttpRequest& header, std::string_view whole) {
   constexpr std::string_view kToken = "0123456789abcdef";
   RR_CHECK(refusal_of(header, {"", 8811, false}).has_value());
@@ -80,7 +93,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto header = control::parse_http_request(text)) {
     mcp::try_http(*header, text);
   } else {
-    (void)mcp::try_message(text);
+    mcp::try_long_line(text, mcp::try_message(text));
   }
   if (const auto resource = mcp::parse_uri(text)) {
     RR_CHECK(mcp::parse_uri(mcp::uri_of(*resource)) == resource);

@@ -1,10 +1,13 @@
 // Words of command lines and of the fabric's socket, and what generators tell each other. Each
-// parser gets the whole input, and keeps to the range that its header states.
+// parser gets the whole input, and keeps to the range that its header states. An input with form
+// feeds is also the files of /proc that show which interface the host depends on.
+#include "absl/strings/str_split.h"
 #include "dataplane/base/check.h"
 #include "dataplane/net/address.h"
 #include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
 #include "drivers/card.h"
+#include "drivers/host_traffic.h"
 #include "tests/temporary_directory.h"
 #include "tests/unit/tools/fabric/memory_port.h"
 #include "tools/ringroad-fabric/commands.h"
@@ -14,6 +17,24 @@
 #include "tools/ringroad-gen/measured_limits.h"
 #include "tools/ringroad-gen/size_mix.h"
 #include "tools/ringroad-gen/stamp.h"
+
+namespace {
+
+void read_host_traffic(const std::string& root, std::string_view text) {
+  std::vector<std::string> files = absl::StrSplit(std::string(text), '\f');
+  const std::array names = {"net/route", "net/ipv6_route", "net/tcp", "self/environ",
+                            "self/status"};
+  files.resize(names.size());
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const std::filesystem::path path = root + "/proc/" + names[i];
+    std::filesystem::create_directories(path.parent_path());
+    std::ofstream(path) << files[i];
+  }
+  const ringroad::HostTraffic traffic = ringroad::host_traffic_of("eth0", root);
+  RR_CHECK(traffic.exists() || !(traffic.has_ssh || traffic.has_active_default_route));
+}
+
+}  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace ringroad;
@@ -44,6 +65,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   static const TemporaryDirectory kDirectory;
   run(cat("capture ", kDirectory / "frames", " ", text));
   run("capture stop");
+  if (text.find('\f') != text.npos) read_host_traffic(kDirectory / "root", text);
 
   (void)gen::SizeMix::parse(text);
   (void)gen::Limits::parse(text, "input");
