@@ -56,7 +56,7 @@ void Topics::drop_unused() {
   const auto oldest = std::ranges::min_element(
       followed_, {}, [&](const auto& one) { return std::pair(is_read(one), one.second->used); });
   if (is_read(*oldest) || dropped_.size() >= kDroppedMax) {
-    throw Refusal{cat("You follow ", kFollowedMax, " topics, and none can make room now.\n",
+    throw Refusal{cat("You follow ", kFollowedMax, " topics, and none can be dropped now.\n",
                       "Next: finish a follow_topic of one of them, such as ",
                       in_quotes(oldest->first), ". A pattern follows many topics as one.")};
   }

@@ -355,7 +355,7 @@ void add_consensus(args::App& command, Typed& typed, Options& options) {
 std::variant<Options, int> read_options(int argc, char** argv) {
   Options options;
   Typed typed;
-  args::App app{kIntroduction, "ringroad-gen"};
+  args::App app{kIntroduction, "ringroad gen"};
   app.require_subcommand(1);
   auto* run = app.add_subcommand("run", "send at a rate, or as fast as possible");
   auto* pingpong = app.add_subcommand("pingpong", "round trips, one message at a time");

@@ -27,7 +27,7 @@ constexpr char kEnd[] = R"(Examples:
   ringroad log inspect /var/lib/ringroad/node-1          a summary of the contents
   ringroad log inspect --records --json DIR              every record, for scripts
   ringroad log verify DIR && echo intact                 check every byte for damage
-  ringroad-log export --from 100 --to 200 DIR | jq .     entries, one JSON object per line
+  ringroad log export --from 100 --to 200 DIR | jq .     entries, one JSON object per line
   ringroad log restore --node 1 --members 1,2,3 FILE DIR   a new cluster, from a backup
 
 Exit codes:
@@ -139,7 +139,7 @@ int run(Command command, const Options& options) {
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);  // `| head` is no error
   Options options;
-  ringroad::args::App app{kAbout, "ringroad-log"};
+  ringroad::args::App app{kAbout, "ringroad log"};
   app.footer(kEnd);
   app.require_subcommand(1);
   ringroad::args::App* inspect_command = add(

@@ -121,7 +121,7 @@ Command log_command(const char* noun) {
           "NODE is the node that proposed the entry. An entry is in memory, durable on this node's "
           "disk, committed by a majority, or applied to the registry. Exits with 3 if the entries "
           "were compacted into a snapshot, and with 1 in Byzantine mode, which has no such list. "
-          "To inspect the log of a stopped node, use ringroad-log.",
+          "To inspect the log of a stopped node, use ringroad log.",
       .options = {{"--from", "the first entry (default: --count entries before the end)", "INDEX"},
                   {"-c,--count", "maximum number of entries, up to 100,000 (default: 20)", "N"}},
       .examples = {{line, "the last twenty entries"},
