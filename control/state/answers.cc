@@ -427,7 +427,7 @@ Json port_json(const NodeModel& state, std::size_t index, const ProblemList& pro
   const bool is_live = state.is_live();
   // Without a dataplane that moves, ports are down since it went or stopped.
   const Nanos since = is_live            ? port.since
-                      : state.is_still() ? state.report().time
+                      : state.is_still() ? state.last_moved()
                                          : state.attached_since();
   const auto live = [&](const auto& figure) { return is_live ? Json(figure) : Json(nullptr); };
   return {{"index", index},

@@ -160,7 +160,7 @@ void NodeModel::set_network(NetworkShape shape, std::span<const PartitionEvent> 
 
 // The links of a dataplane that stands still are unknown. The table then has no dataplane.
 void NodeModel::look_at_dataplane(Nanos now) {
-  still_for_ = known_.attached && has_report_ ? std::max(now - report_->time, Nanos{}) : Nanos{};
+  still_for_ = known_.attached ? std::max(now - last_moved(), Nanos{}) : Nanos{};
   const std::vector<LinkTime> times = link_times(config_.local_node.node_id, *report_, links());
   table_.on_links(known_.attached && !is_still() ? std::optional(links_up()) : std::nullopt, times,
                   now);
@@ -355,11 +355,11 @@ void NodeModel::look_at_address() {
 }
 
 void NodeModel::tick(Nanos now) {
+  if (known_.attached) look_at_dataplane(now);
   if (known_.attached && has_report_) {
     const NodeReport& before = *ticked_report_;
     const NodeReport& after = *report_;
     const Nanos elapsed = after.time - before.time;
-    look_at_dataplane(now);
     if (is_still()) forget_rates();
     if (has_ticked_ && elapsed.count > 0) {
       tick_links(elapsed);

@@ -135,6 +135,8 @@ class NodeModel {
   std::vector<PeerLink> peer_links() const;  // those that are up
   // Age of the dataplane's last report at the last update; 0 without a dataplane.
   Nanos still_for() const { return still_for_; }
+  // The attached dataplane's last sign of life. Before its first report, that is the attachment.
+  Nanos last_moved() const { return has_report_ ? report_->time : attached_since(); }
 
   const LinkRates& link_rates(NodeId peer) const { return link_rates_[peer.value]; }
   std::vector<PortFault> port_faults() const;  // none while all ports are down

@@ -43,6 +43,20 @@ TEST_F(ProcessTest, CallsANodeDownWhoseDataplaneStandsStillUntilItGoesOn) {
   EXPECT_TRUE(call("capture.start").contains("link_type"));
 }
 
+TEST_F(ProcessTest, NoticesADataplaneThatHangsBeforeItsFirstReport) {
+  dataplane_ = std::make_unique<FakeDataplane>(directory_ / "node-1.sock", kOne, "");
+  ASSERT_TRUE(becomes_true([this] { return says(call("cluster.status"), "has not moved"); }));
+  const Json status = call("node.status");
+  EXPECT_EQ(status["state"], "down");
+  EXPECT_EQ(status["dataplane"]["moves"], false);
+  EXPECT_TRUE(std::regex_match(status["dataplane"]["reason"].get<std::string>(),
+                               std::regex("has not moved for [0-9]+ s: it is stopped, or stuck")));
+
+  dataplane_->keep_time(true);
+  dataplane_->set_report(report_);
+  EXPECT_TRUE(becomes_true([this] { return call("node.status")["dataplane"]["moves"] == true; }));
+}
+
 // It is not known yet that it stands still: the question waits, and then it is.
 TEST_F(ProcessTest, SaysOfADataplaneThatStoppedJustNowThatItDidOnceItMustHaveAnswered) {
   start_dataplane();
