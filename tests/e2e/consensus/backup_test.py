@@ -150,11 +150,12 @@ def test_a_backup_beside_all_the_load_there_can_be(scene):
     still = {f"still-{i:04}": "x" * 500 for i in range(2000)}
     write_backup(scene.path("still.json"), still)
     cluster.ask(1, "registry", "restore", scene.path("still.json"))
+    revision = lambda: cluster.json(1, "raft", "status", code=None)["registry_revision"]
+    restored_at = revision()
     load = scene.generator("consensus", "--node", cluster.configs[1], "--duration", "30s",
                            "--quiet")  # fmt: skip
-    revision = lambda: cluster.json(1, "raft", "status", code=None)["registry_revision"]
     # More than the node keeps events.
-    harness.wait(lambda: revision() > 100_000, 30, "many writes", load)
+    harness.wait(lambda: revision() > restored_at + 100_000, 30, "many writes", load)
     for node, words in ((1, []), (2, ["--stale"])):
         file = scene.path("registry.json")
         before = revision()
