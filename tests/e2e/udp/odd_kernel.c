@@ -1,5 +1,6 @@
 /* Preloaded into a dataplane, to stand for kernels that a test cannot configure.
  * ODD_KERNEL=small: net.core.rmem_max and wmem_max are 32 KB, and sends are not reported.
+ * ODD_KERNEL=tiny: a send buffer has the least size that Linux allows, about two datagrams.
  * ODD_KERNEL=eio: the driver answers GSO with EIO. */
 #include <errno.h>
 #include <netinet/udp.h>
@@ -16,10 +17,14 @@ static int is_mode(const char* name) {
 
 int setsockopt(int socket, int level, int name, const void* value, socklen_t size) {
   static const int kSmall = 32 * 1024;
+  static const int kTiny = 1;
   const int is_size =
       name == SO_RCVBUF || name == SO_RCVBUFFORCE || name == SO_SNDBUF || name == SO_SNDBUFFORCE;
   if (level == SOL_SOCKET && is_size && is_mode("small")) {
     value = &kSmall;
+  }
+  if (level == SOL_SOCKET && (name == SO_SNDBUF || name == SO_SNDBUFFORCE) && is_mode("tiny")) {
+    value = &kTiny;
   }
   if (level == SOL_SOCKET && name == SO_TIMESTAMPING && is_mode("small")) {
     errno = ENOPROTOOPT;

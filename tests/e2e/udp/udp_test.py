@@ -229,7 +229,8 @@ def test_a_bottleneck_with_a_short_queue_drops_few_frames(scene):
 def test_a_full_socket_keeps_its_frames(scene):
     _, hosts = routed_hosts(scene)
     hosts[1].run("tc qdisc add dev wire root tbf rate 50mbit burst 100k limit 8m")
-    pair = Pair(scene, ROUTED, hosts, prefix=odd_kernel(scene, "small"), **METRICS)
+    # Congestion control keeps the shaper's queue short, so a larger buffer fills only by chance.
+    pair = Pair(scene, ROUTED, hosts, prefix=odd_kernel(scene, "tiny"), **METRICS)
 
     def was_full():
         pair.carries(sizes=["1024"], senders=[1], duration="1s")
