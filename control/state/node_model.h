@@ -133,7 +133,7 @@ class NodeModel {
   // Where its frames go: to one of the peer's endpoints.
   PeerPlace place_of(const NodeReport::LinkRow& link) const;
   std::vector<PeerLink> peer_links() const;  // those that are up
-  // Age of the dataplane's last report at the last update; 0 without a dataplane.
+  // Time since last_moved(), at the last update; 0 without a dataplane.
   Nanos still_for() const { return still_for_; }
   // The attached dataplane's last sign of life. Before its first report, that is the attachment.
   Nanos last_moved() const { return has_report_ ? report_->time : attached_since(); }
