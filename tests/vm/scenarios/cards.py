@@ -15,9 +15,9 @@ def testpmd_passes_packets(pair, cards):
     peers = f"--eth-peer=0,{cards[1].mac} --eth-peer=1,{cards[0].mac}"
     pair.guest.run(
         "rm -f /tmp/testpmd.log; systemd-run --quiet --collect --unit testpmd -p "
-        f"StandardOutput=file:/tmp/testpmd.log stdbuf -oL dpdk-testpmd --in-memory {allowed} -- "
-        f"--total-num-mbufs 8192 --no-lsc-interrupt --stats-period 1 --forward-mode mac {peers} "
-        "--tx-first")
+        f"StandardOutput=file:/tmp/testpmd.log stdbuf -oL dpdk-testpmd --in-memory {allowed} "
+        "--lcores 0@0,1@0 -- --total-num-mbufs 8192 --no-lsc-interrupt --stats-period 1 "
+        f"--forward-mode mac {peers} --tx-first")
 
     def both_receive():
         counts = re.findall(r"RX-packets: (\d+)", pair.guest.run("cat /tmp/testpmd.log || true"))
@@ -181,7 +181,7 @@ FURTHER_CASES = {
 
 def run(rig):
     by_model = {model: [Card(model, model), Card(model, model)] for model in MODELS}
-    pair = nodes.Pair(rig.boot(sum(by_model.values(), []), hardware=("-smp", "2")))
+    pair = nodes.Pair(rig.boot(sum(by_model.values(), [])))
     for model, cards in by_model.items():
         pair.bind(*cards)
         for case in CASES + FURTHER_CASES.get(model, ()):
