@@ -140,8 +140,11 @@ def test_each_home_reaches_consensus_and_is_traced(scene):
     nodes.generator(1, 1, "consensus", "--duration", "10m", "--rate", 200)
 
     def is_traced():
-        answer = scene.run(scene.program(programs.CLI), "trace", "--peer", 2, "--every", 10,
-                           "--count", 5000, "--for", 1, "-j", "--node", 1).json()
+        trace = scene.run(scene.program(programs.CLI), "trace", "--peer", 2, "--every", 10,
+                          "--count", 5000, "--for", 1, "-j", "--node", 1)
+        if "nothing to trace" in trace.tail():  # the generators have not started to send
+            return False
+        answer = trace.json()
         return all(any({"program", stage} <= set(one["stages_nanoseconds"])
                        for one in answer.get(kind, []))
                    for kind, stage in (("messages", "deliver"), ("writes", "raft")))
