@@ -81,14 +81,17 @@ void write_all(const dist_net_options_t& options) {
 int main(int argc, char** argv) {
   RR_CHECK(argc == 3);
   const std::string_view mode = argv[2];
-  dist_embedded_t *node = nullptr, *second = nullptr;
+  // The handles are static because mode "exit" leaves them open. After main() has returned,
+  // LeakSanitizer would find local ones only where the stack happens to keep a copy.
+  static dist_embedded_t* node = nullptr;
+  static dist_net_context_t* context = nullptr;
+  dist_embedded_t* second = nullptr;
   if (dist_embedded_start(argv[1], nullptr, nullptr, &node) != DIST_NET_SUCCESS) {
     std::puts(dist_net_last_error());
     return 1;
   }
   RR_CHECK(dist_embedded_start(argv[1], nullptr, nullptr, &second) == DIST_NET_ALREADY_STARTED);
   const dist_net_options_t options{.config_file = argv[1]};
-  dist_net_context_t* context = nullptr;
   RR_CHECK(dist_net_open(&options, &context) == DIST_NET_SUCCESS);
   dist_net_message_t none;
   for (int i = 0; i < 10'000; ++i) RR_CHECK(dist_net_receive(context, &none, 1) == 0);
