@@ -18,7 +18,7 @@ if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
 
 from local_cluster import (authority, ending, joining, migration, places, programs, rolling,
                            single_node, starting)
-from local_cluster.command_line import (HELP, Options, check_directory, parse, read_number,
+from local_cluster.command_line import (Options, check_directory, help_of, parse, read_number,
                                         wrong_usage)
 from local_cluster.console import count_nodes, report, say, warn
 from local_cluster.deploying import deploy
@@ -116,9 +116,9 @@ def read_target(deployment: Deployment, command: str, words: list[str]) -> list[
         words = [str(deployment.node), *words]
     if not 1 <= len(words) <= 2:
         raise wrong_usage(f"{command} takes a node's number, \"fabric\" or \"all\"")
-    target, which = (*words, "both")[:2]
+    target, which = (*words, "")[:2]
     if target == "fabric":
-        if which != "both":
+        if which:
             raise wrong_usage(f'{command} fabric takes no "{which}"')
         return ["fabric"]
     node = read_number(target, range(1_000_000))
@@ -132,13 +132,13 @@ def read_target(deployment: Deployment, command: str, words: list[str]) -> list[
     if which == "gateway" and deployment.is_single and not has_gateway:
         raise Failed("this node has no gateway", f"{ME} restart --gateway-listen 0.0.0.0:4222"
                      + deployment.option, code=3)
-    if which not in ("dataplane", "control", "both", *["gateway"] * has_gateway):
+    if which not in ("dataplane", "control", "", *["gateway"] * has_gateway):
         raise wrong_usage(f'"{which}" is neither "dataplane" nor "control"')
     if which == "control" and not deployment.with_control:
         raise Failed("this deployment was made --without-control", "destroy it, and deploy again",
                      code=3)
     kinds = ["dataplane"] + ["control"] * deployment.with_control + ["gateway"] * has_gateway
-    return [f"node-{node}-{kind}" for kind in (kinds if which == "both" else [which])]
+    return [f"node-{node}-{kind}" for kind in ([which] if which else kinds)]
 
 
 def run_change(deployment: Deployment, command: str, words: list[str], is_forced: bool) -> int:
@@ -360,7 +360,7 @@ def run_single(deployment: Deployment, command: str, words: list[str], options: 
 def main() -> int:
     words, options = parse(sys.argv[1:])
     if not words:
-        say(HELP.rstrip(), sys.stderr)
+        say(help_of(""), sys.stderr)
         return 2
     command = words.pop(0)
     deployment = Deployment.at(options.get("--directory"))

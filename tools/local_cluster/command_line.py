@@ -4,7 +4,9 @@ An unknown word is wrong usage, and so is an option that the command does not us
 """
 from __future__ import annotations
 
+import argparse
 import difflib
+import functools
 import ipaddress
 import os
 import re
@@ -18,92 +20,106 @@ from local_cluster.console import say
 from local_cluster.place import BUILD, DEPLOY, IS_INSTALLED, MAIN, MAIN_COMMANDS
 from local_cluster.waiting import Failed
 
-HELP = f"""\
-usage: {DEPLOY} COMMAND [options]
-
-Runs a cluster on several machines, or on this one. It needs no spare NIC, hugepages or root.
-
-  init                       start a cluster with this machine's node; prints the next command
-  join TOKEN                 add this machine to that cluster; run it again to resume. On a
-                             machine that has its node, renew an expired certificate
-  invite                     on a voter: print another token, valid for one machine and one hour
-  leave                      take this machine's node out of its cluster, revoke its certificates,
-                             then remove it
-  restart --device CARD      move this machine's node from its socket to a network card
-  migrate                    give a node of release 0.4.0 the files and units of a new one
-
-  deploy --cluster-size N    start N nodes (1 to 64) on this machine, with a fabric as their network
-  deploy --hosts FILE        one node on each host that the file lists, by ssh; a later run
-                             updates only what changed
-  status                     one line per node; exits with 5 if a process is dead or halted
-  logs NODE [WHICH]          print the end of a node's logs
-  stop NODE [WHICH]          stop a node; its data is kept
-  start [NODE [WHICH]]       start a node; without NODE, start everything that has crashed
-  restart NODE [WHICH]       stop a node and start it again
-  restart --rolling          restart all nodes one at a time, while the cluster keeps serving.
-                             After init or join: this machine's node, when it has its turn
-  lie NODE                   after deploy --byzantine: restart it as a member that lies, in the
-                             ways that $RINGROAD_LIES lists (default: all); undo with restart NODE
-  destroy                    stop all processes and remove everything that deploy created
-
+Options = dict[str, typing.Any]  # those that were given, by name; a flag is True
+Kind = typing.Union[range, str, tuple[str, ...]]  # of a value; a tuple has the allowed words
+A_NAME, A_PATH, A_WORD, AN_ADDRESS, AN_IP, AN_ENDPOINT, A_FLAG = (
+    "name", "path", "word", "address", "ip", "endpoint", "flag")
+SHOWN_MAX = 120  # characters at each end of a refusal
+PATH_MAX = 4096
+COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie", "init",
+            "join", "invite", "leave", "migrate")
+SUMMARIES = {
+    "init": "start a cluster with this machine's node; prints the next command",
+    "join TOKEN": "add this machine to that cluster; run it again to resume. On a machine that has "
+                  "its node, renew an expired certificate",
+    "invite": "on a voter: print another token, valid for one machine and one hour",
+    "leave": "take this machine's node out of its cluster, revoke its certificates, then remove it",
+    "migrate": "give this machine's node the files and units of a new one",
+    "deploy --cluster-size N": "start N nodes on this machine, with a fabric as their network",
+    "deploy --hosts FILE": "one node on each host, by ssh; a later run updates only what changed",
+    "status": "one line per node; exits with 5 if a process is dead or halted",
+    "logs NODE [WHICH]": "print the end of a node's logs",
+    "stop NODE [WHICH]": "stop a node; its data is kept",
+    "start [NODE [WHICH]]": "start a node; without NODE, start everything that has crashed",
+    "restart NODE [WHICH]": "stop a node and start it again",
+    "restart --rolling": "restart all nodes one at a time, while the cluster keeps serving",
+    "restart --device CARD": "move this machine's node from its socket to a network card",
+    "lie NODE": "after deploy --byzantine: restart it as a member that lies, in the ways that "
+                "$RINGROAD_LIES lists (default: all); undo with restart NODE",
+    "destroy": "stop all processes and remove everything that deploy created"}
+ALL = "all commands"
+# By the commands that take them: each option, the kind of its value, and its help.
+OPTIONS: dict[str, list[tuple[str, Kind, str]]] = {"init, join, invite, restart": [
+    ("--address IP", AN_ADDRESS, "this machine's address; with --device, the card's own IP/PREFIX; "
+     "for invite, where the new machine reaches this one"),
+], "init, join, restart": [
+    ("--advertise IP", AN_IP, "behind NAT: the address at which other machines reach this one"),
+    ("--gateway-listen ADDRESS:PORT", AN_ENDPOINT,
+     "serve NATS clients there, with TLS; the certificate renews itself"),
+    ("--zone NAME", A_NAME, "this machine's zone"),
+    ("--region NAME", A_NAME, "this machine's region"),
+    ("--device CARD", A_WORD, "bypass the kernel: bind this card, reserve hugepages (needs root)"),
+    ("--driver-arguments KEY=VALUE,...", A_WORD, "with --device: options for its DPDK driver"),
+    ("--gateway IP", AN_ADDRESS, "with --device: the router toward nodes in other networks"),
+    ("--mtu BYTES", range(576, 9001), "the largest packet (default: 1500, or the cluster's)"),
+], "init": [
+    ("--nodes-max N", range(2, 65), "how many nodes the cluster may grow to (default: 16)"),
+    ("--single-authority", A_FLAG, "only this machine can invite and renew, instead of each voter"),
+], "join": [
+    ("--token-file FILE", A_WORD, "read the token from this file; - is standard input"),
+    ("--replace NODE", range(1, 65), "remove that lost or wiped member, revoke it, take its place"),
+], "deploy, init": [
+    ("--name NAME", A_NAME, "the cluster's name (default: ringroad)"),
+    ("--restore FILE", A_PATH, "start with the keys and streams saved by ringroad cluster backup"),
+], "deploy, init, join": [
+    ("--build DIR", A_PATH, f"where programs are (default: {BUILD if IS_INSTALLED else 'build'})"),
+], "deploy": [
+    ("--cluster-size N", range(1, 65), "how many nodes, from 1 to 64"),
+    ("--threads T", range(1, 1025), "I/O threads per node; prints the actual number, and why"),
+    ("--huge-pages P", range(1_000_000), "ensure that P hugepages of 2 MB are free (needs root); "
+     "nodes can run without them; destroy releases the added pages"),
+    ("--plain", A_FLAG, "frames are NOT encrypted: for benchmarks"),
+    ("--enable-tls", A_FLAG, "frames are encrypted (the default)"),
+    ("--byzantine", A_FLAG, "consensus survives members that lie: 1 of 4 nodes, 2 of 7"),
+    ("--without-control", A_FLAG, "no control processes: no CLI, no metrics, and plain frames"),
+    ("--discover", A_FLAG, "configure no peers: the nodes find each other by multicast"),
+    ("--fabric KIND", ("memif", "vhost"), "the switch's ports: memif (default); or vhost, where "
+     "the nodes' ports are of kind nic, on DPDK's virtual cards"),
+], "deploy --hosts": [
+    ("--hosts FILE", A_PATH, "lists the hosts; --build, --byzantine and --name apply too"),
+    ("--certificates DIR", A_PATH, "holds a directory node-N for each node; created if missing "
+     "(default: certificates, next to the hosts file)"),
+    ("--ssh-config FILE", A_PATH, "for ssh -F: ports, keys, jump hosts"),
+    ("--first-members IDS", A_WORD, "the initial members, like 1,2,3, if no host records them"),
+    ("--migrate", A_FLAG, "give nodes that run as root the packaged user, files and units"),
+], "restart, destroy, leave, migrate, deploy --hosts": [
+    ("--force", A_FLAG, "restart --rolling, deploy --hosts: stop a node even if another member "
+     "lacks a quorum, log entries or copies of streams. restart: accept an edited file that cuts "
+     "the node off from its cluster. destroy, leave: delete the cluster's last issuing key too. "
+     "migrate: do not wait for a healthy cluster"),
+], "restart": [
+    ("--rolling", A_FLAG, "one node at a time; after init or join, this machine's, in its turn"),
+], "logs": [
+    ("--follow", A_FLAG, "keep printing until ctrl-C"),
+], "status": [
+    ("--json", A_FLAG, "one JSON object, for scripts"),
+], ALL: [
+    ("--directory DIR", A_PATH, "the deployment's directory (default: deployment in "
+     f"$RINGROAD_RUNTIME_DIR, else in {places.user_directory(os.getuid())}; init and join use "
+     "~/.local/state/ringroad, or for root the packages' places)"),
+    ("--patience SECONDS", range(1, 3601), "timeout for a process to become ready or to stop "
+     "(default: 20); the startup timeout is this long for every 16 nodes"),
+    ("--dry-run", A_FLAG, "print each step, change nothing")]}
+TAKERS = {row[0].split()[0]: commands for commands, rows in OPTIONS.items() for row in rows}
+ABOUT = """\
+Runs a cluster on several machines, or on this one. It needs no spare NIC, hugepages or root."""
+PORTS = "For init and join, allow TCP port 8801, and UDP ports 8801 and 8899."
+WORDS = f"""\
 NODE is a node's number, "fabric" or "all"; WHICH is "dataplane", "control" or "gateway" (default:
-all).
-After init or join, NODE may be left out, and "all" means only this machine's node.
-
-Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 8801 and 8899
-  --address IP        this machine's address; with --device, the card's own IP/PREFIX;
-                      for invite, where the new machine reaches this one
-  --advertise IP      behind NAT: the address at which the other machines reach this one
-  --gateway-listen ADDRESS:PORT
-                      serve NATS clients there, with TLS; the certificate renews itself
-  --zone NAME, --region NAME
-                      where this machine is. restart also takes these and the three above
-  --device CARD       bypass the kernel: bind this card, and reserve hugepages (needs root)
-  --driver-arguments KEY=VALUE,...
-                      with --device: options for the card's DPDK driver
-  --gateway IP        with --device: the router toward nodes in other networks
-  --mtu BYTES         the largest packet (default: 1500, or the cluster's)
-  --name NAME         init: the cluster's name
-  --nodes-max N       init: how many nodes the cluster may grow to (default: 16)
-  --token-file FILE   join: read the token from this file; - is standard input
-  --replace NODE      join: remove that lost or wiped member, revoke it, and take its place
-  --restore FILE      init: start with the keys and streams saved by ringroad cluster backup
-  --single-authority  init: only this machine can invite and renew, instead of each voter
-Options of deploy
-  --threads T         I/O threads per node; prints the actual number and what limits it
-  --huge-pages P      ensure that P hugepages of 2 MB are free (needs root); nodes can run without
-                      them; destroy releases the added pages
-  --plain             frames are NOT encrypted: for benchmarks
-  --enable-tls        frames are encrypted (the default)
-  --byzantine         consensus survives members that lie: 1 of 4 nodes, 2 of 7
-  --restore FILE      start with the keys and streams saved by ringroad cluster backup
-  --name NAME         the cluster's name (default: ringroad)
-  --build DIR         where the programs are (default: {BUILD if IS_INSTALLED else "build"})
-  --without-control   nodes without a control process: no CLI, no metrics, and plain frames
-  --discover          configure no peers: the nodes find each other by multicast
-  --fabric KIND       the switch's ports: memif (default); or vhost, where the nodes' ports are of
-                      kind nic, on DPDK's virtual cards
-Options of deploy --hosts, besides --build, --byzantine and --name
-  --certificates DIR  holds a directory node-N for each node; created if missing (default:
-                      certificates, next to the hosts file)
-  --ssh-config FILE   for ssh -F: ports, keys, jump hosts
-  --first-members IDS the initial members, such as 1,2,3, if the cluster has no record of them
-  --migrate           give root's nodes of release 0.4.0 the packaged user, files and units
-Options of all commands
-  --directory DIR     the deployment's directory (default: deployment in
-                      $RINGROAD_RUNTIME_DIR, else in {places.user_directory(os.getuid())};
-                      init and join use ~/.local/state/ringroad, or for root the packages' places)
-  --patience SECONDS  timeout for a process to become ready or to stop (default: 20); the startup
-                      timeout is this long for every 16 nodes
-  --dry-run           print each step, change nothing
-  --force             restart --rolling, deploy --hosts: stop a node even if another member lacks
-                      a quorum, log entries or copies of streams. restart: accept an edited file
-                      that cuts the node off from its cluster. destroy, leave: delete the
-                      cluster's last issuing key too. migrate: do not wait for a healthy cluster
-  --follow            logs: keep printing until ctrl-C
-  --json              status: one JSON object, for scripts
-
-Examples
+all). After init or join, NODE may be left out, and "all" means only this machine's node.
+{PORTS}"""
+EPILOG = f"""\
+Examples:
   {MAIN} init
   {MAIN} deploy --cluster-size 3
   {DEPLOY} stop 2 control
@@ -111,57 +127,7 @@ Examples
   {DEPLOY} destroy
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such deployment or node, 5 (status) a process
-that should be running is not.
-"""
-COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie", "init",
-            "join", "invite", "leave", "migrate")
-A_NAME, A_DIRECTORY, AN_ADDRESS, A_WORD, A_FLAG = "name", "directory", "address", "word", ""
-AN_IP, AN_ENDPOINT = "ip", "endpoint"
-Kind = typing.Union[range, str, tuple[str, ...]]  # a tuple has the allowed words
-# By name: the commands that take the option ("" for all), and the kind of its value.
-OPTIONS: dict[str, tuple[str, Kind]] = {
-    "--cluster-size": ("deploy", range(1, 65)),
-    "--huge-pages": ("deploy", range(0, 1_000_000)),
-    "--threads": ("deploy", range(1, 1025)),
-    "--enable-tls": ("deploy", A_FLAG),
-    "--plain": ("deploy", A_FLAG),
-    "--byzantine": ("deploy", A_FLAG),
-    "--restore": ("deploy init", A_DIRECTORY),
-    "--name": ("deploy init", A_NAME),
-    "--build": ("deploy init join", A_DIRECTORY),
-    "--without-control": ("deploy", A_FLAG),
-    "--discover": ("deploy", A_FLAG),
-    "--fabric": ("deploy", ("memif", "vhost")),
-    "--hosts": ("deploy", A_DIRECTORY),
-    "--certificates": ("deploy", A_DIRECTORY),
-    "--ssh-config": ("deploy", A_DIRECTORY),
-    "--first-members": ("deploy", A_WORD),
-    "--address": ("init join invite restart", AN_ADDRESS),
-    "--device": ("init join restart", A_WORD),
-    "--driver-arguments": ("init join restart", A_WORD),
-    "--gateway": ("init join restart", AN_ADDRESS),
-    "--mtu": ("init join restart", range(576, 9001)),
-    "--nodes-max": ("init", range(2, 65)),
-    "--token-file": ("join", A_WORD),
-    "--zone": ("init join restart", A_NAME),
-    "--region": ("init join restart", A_NAME),
-    "--advertise": ("init join restart", AN_IP),
-    "--gateway-listen": ("init join restart", AN_ENDPOINT),
-    "--replace": ("join", range(1, 65)),
-    "--single-authority": ("init", A_FLAG),
-    "--migrate": ("deploy", A_FLAG),
-    "--directory": ("", A_DIRECTORY),
-    "--patience": ("", range(1, 3601)),
-    "--dry-run": ("", A_FLAG),
-    "--follow": ("logs", A_FLAG),
-    "--json": ("status", A_FLAG),
-    "--rolling": ("restart", A_FLAG),
-    "--force": ("", A_FLAG),
-    "--help": ("", A_FLAG),
-}
-Options = dict[str, typing.Any]  # by name; a flag is True
-SHOWN_MAX = 120  # characters at each end of a refusal
-PATH_MAX = 4096
+that should be running is not."""
 
 
 def wrong_usage(text: str) -> Failed:
@@ -205,56 +171,76 @@ def _read_value(option: str, kind: Kind, text: str) -> int | str:
         raise wrong_usage(f"{option} takes a value")
     if len(text) >= PATH_MAX:
         raise wrong_usage(f'{option}: "{text}" is too long for a path')
-    return text if kind != A_DIRECTORY else "/" + os.path.abspath(text).lstrip("/")
+    return text if kind != A_PATH else "/" + os.path.abspath(text).lstrip("/")
+
+
+class _Parser(argparse.ArgumentParser):
+    def __init__(self, **texts: typing.Any) -> None:
+        super().__init__(add_help=False, allow_abbrev=False, argument_default=argparse.SUPPRESS,
+                         formatter_class=lambda prog: argparse.RawDescriptionHelpFormatter(
+                             prog, max_help_position=27, width=100), **texts)
+
+    def add_options(self, command: str = "") -> None:
+        """Those of that command, or all of them under their headings."""
+        for takers, rows in OPTIONS.items():
+            group = self if command else self.add_argument_group(f"Options of {takers}")
+            for usage, kind, text in rows if not command or _takes(command, takers) else ():
+                name, _, metavar = usage.partition(" ")
+                value: Options = {"action": "store_true"} if kind == A_FLAG else {
+                    "metavar": metavar, "type": functools.partial(_read_value, name, kind)}
+                group.add_argument(name, dest=name, help=text.replace("%", "%%"), **value)
+
+    def error(self, message: str) -> typing.NoReturn:
+        raise wrong_usage(re.sub("^argument (.*): expected one.*", r"\1 takes a value", message))
+
+
+def _takes(command: str, takers: str) -> bool:
+    return takers == ALL or command in re.split("[, ]+", takers)
 
 
 def help_of(command: str) -> str:
-    """The parts of HELP about init, join, invite or leave. For other commands, all of it."""
-    if command not in MAIN_COMMANDS or command == "deploy":
-        return HELP.rstrip()
-    entries = re.findall(r"(?m)^  (\S+)(.*(?:\n {4,}.*)*)", HELP.partition("\nExamples")[0])
-    options: dict[str, str] = {}
-    for name, text in entries:
-        if name in OPTIONS and command in (OPTIONS[name][0].split() or [command]):
-            options.setdefault(name, f"  {name}{text}")
-    if command != "leave":
-        del options["--force"]
-    arguments, summary = re.split(r" {2,}", dict(entries)[command], maxsplit=1)
-    ports = ["Allow TCP port 8801, and UDP ports 8801 and 8899.", ""] * ("--mtu" in options)
-    return "\n".join([f"usage: {MAIN} {command}{arguments} [options]", "",
-                      textwrap.fill(" ".join(summary.split()), 100), "", *ports,
-                      "Options", *options.values()])
+    """init, join, invite and leave have their own. All other commands share one."""
+    if command in MAIN_COMMANDS and command != "deploy":
+        usage = next(usage for usage in SUMMARIES if usage.split()[0] == command)
+        parser = _Parser(usage=f"{MAIN} {usage} [options]",
+                         description=textwrap.fill(SUMMARIES[usage], 100),
+                         epilog=PORTS if command in ("init", "join") else None)
+        parser.add_options(command)
+    else:
+        parser = _Parser(usage=f"{DEPLOY} COMMAND [options]", description=ABOUT, epilog=EPILOG)
+        group = parser.add_argument_group("COMMAND is one of")
+        for usage, summary in SUMMARIES.items():
+            group.add_argument(usage, help=summary)
+        parser.add_argument_group(description=WORDS)
+        parser.add_options()
+    return parser.format_help().rstrip()
 
 
 def parse(arguments: list[str]) -> tuple[list[str], Options]:
     """Returns the command with its words, and the options. Handles --help itself."""
-    rest, words, options = list(arguments), [], Options()
-    while rest:
-        word = rest.pop(0)
-        option, equals, text = word.partition("=")
-        kind = OPTIONS.get(option, ("", A_FLAG))[1]
-        if word == "-" or not word.startswith("-"):
-            words.append(word)
-        elif kind != A_FLAG:
-            if not equals and not rest:
-                raise wrong_usage(f"{option} takes a value")
-            options[option] = _read_value(option, kind, text if equals else rest.pop(0))
-        elif word in ("-h", "--help"):
-            say(help_of(words[0] if words else ""))
-            sys.exit(0)
-        elif word in OPTIONS:
-            options[word] = True
-        else:
-            raise wrong_usage(f'"{word}" is not an option{_did_you_mean(option, OPTIONS)}')
+    parser = _Parser()
+    parser.add_argument("-h", "--help", action="store_true")
+    parser.add_options()
+    found, words = parser.parse_known_args(arguments)
+    options = vars(found)
+    if "help" in options:
+        say(help_of(words[0] if words else ""))
+        sys.exit(0)
+    for word in words:
+        if word.startswith("-") and word != "-":
+            raise wrong_usage(f'"{word}" is not an option'
+                              + _did_you_mean(word.partition("=")[0], [*TAKERS, "--help"]))
     if not words and options.keys() & {"--cluster-size", "--hosts"}:
         words.append("deploy")  # so that "ringroad deploy" need not repeat the word
     command = words[0] if words else ""
     if command and command not in COMMANDS:
         raise wrong_usage(f'"{command}" is not a command{_did_you_mean(command, COMMANDS)} '
                           f"(one of: {' '.join(COMMANDS)})")
-    for option in options:
-        if (takers := OPTIONS[option][0].split()) and command not in takers:
-            raise wrong_usage(f"{option}: is for {', '.join(takers)}")
+    for option, value in options.items():
+        if value == []:  # what argparse makes of --name=--
+            raise wrong_usage(f"{option} takes a value")
+        if not _takes(command, TAKERS[option]):
+            raise wrong_usage(f"{option}: is for {TAKERS[option]}")
     return words, options
 
 

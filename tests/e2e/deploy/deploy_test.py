@@ -238,6 +238,7 @@ def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
             (("deploy", "--cluster-size", 2, "--fabric", "vlan"), 2, "one of: memif vhost"),
             (("deploy", "--cluster-size", 3, "--directory", "/tmp/a\"b"), 2, "characters"),
             (("deploy", "--cluster-size", 3, "--directory", "/tmp/" + "a" * 90), 2, "too long"),
+            (("deploy", "--cluster-size", 3, "--name=--"), 2, "--name"),
             (("status", "--cluster-size", 3), 2, "is for deploy"),
             (("status",), 3, "nothing is deployed"),
             (("stop", "1"), 3, "nothing is deployed"),
