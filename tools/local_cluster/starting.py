@@ -19,6 +19,7 @@ from local_cluster import addresses, installing, machine, node_files, programs, 
 from local_cluster.console import say, warn
 from local_cluster.deployment import Deployment
 from local_cluster.membership import VOTERS_MAX
+from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed, TimedOut, until
 
 SMALL = 8  # nodes; more of them get less memory each
@@ -325,9 +326,8 @@ def await_control(deployment: Deployment, node: int) -> None:
     def is_well() -> bool:
         nonlocal answer
         process = deployment.process(name)
-        with open(deployment.config_of(node), encoding="utf-8") as file:
-            if re.search(r'"listen": *""', file.read()):
-                return True
+        if re.search(r'"listen": *""', read_text(deployment.config_of(node))):
+            return True
         address = "" if process is None else sockets.metrics_address_of(
             process.pid, deployment.control_socket_of(node))
         if not address:

@@ -185,8 +185,8 @@ def read_result(path: pathlib.Path) -> Any:
     try:
         if not path.is_file() or path.stat().st_size > RESULT_BYTES_MAX:
             return None
-        result = json.loads(path.read_bytes(), parse_int=float)
-    except (ValueError, RecursionError):
+        result = json.loads(path.read_text("utf-8-sig"), parse_int=float)
+    except (json.JSONDecodeError, RecursionError):
         return None
     return result if find(result, str, "mode") or failover(result) else None
 
@@ -198,6 +198,8 @@ def main(folder: str, output: str) -> None:
             result, fault = read_result(path), "is no result of ringroad-gen --json"
         except OSError as error:
             result, fault = None, str(error.strerror)
+        except UnicodeDecodeError:
+            result, fault = None, "not UTF-8; fix: save it as UTF-8"
         if result is None:
             print(f"ringroad-gen: {path}: left out: {fault}", file=sys.stderr)
         else:

@@ -65,6 +65,10 @@ def test_what_is_no_result_or_cannot_be_written_is_named(scene: Scene) -> None:
     done = report(scene, {"good": run_of(64, 1), "other": [1]}, "--output", scene.path("page"))
     assert done.code == 0 and os.path.exists(scene.path("page")), done.tail()
     assert len(done.err) == 2 and "bad.json" in done.err[0] and "other.json" in done.err[1]
+    for encoding, refusal in (("utf-8-sig", ""), ("utf-16", "bad.json: left out: not UTF-8")):
+        pathlib.Path(scene.path("results/bad.json")).write_text(json.dumps(run_of(8, 1)), encoding)
+        done = report(scene, {}, "--output", scene.path("page"))
+        assert len(done.err) == 1 + bool(refusal) and refusal in done.err[0], done.tail()
     refused = report(scene, {}, "--output", scene.path("nowhere/page"))
     assert refused.code == 1 and "nowhere/page" in refused.err[-1], refused.tail()
 

@@ -76,9 +76,10 @@ def test_so_does_a_deployment_on_hosts(scene: harness.Scene) -> None:
     save(config, text)
     assert "node 1 (one.example): would copy" in deploy(0)
     save(config, text, "utf-16")
-    assert f"node-1.json: {WIDE}" in deploy(2)
-    save(scene.path("hosts"), hosts, "utf-16-le")
-    assert f"hosts: {WIDE}" in deploy(2)
+    assert "node-1.json: not UTF-8\n  fix: save it as UTF-8" in deploy(2)
+    for encoding in ("utf-16", "utf-16-le", "utf-16-be", "latin-1"):
+        save(scene.path("hosts"), hosts + "# caf\u00e9\n" * (encoding == "latin-1"), encoding)
+        assert "hosts: not UTF-8\n  fix: save it as UTF-8" in deploy(2), encoding
 
 
 if __name__ == "__main__":
