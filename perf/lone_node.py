@@ -14,7 +14,7 @@ PROGRAMS = {"c": "api_calls", "python": "api_calls.py"}
 
 
 def python_twin(build_dir: str) -> str:
-    """From the build's own sources: the package needs a library that is not older than itself."""
+    """From the build's own sources: the package needs the library of its own release."""
     with open(f"{build_dir}/meson-info/meson-info.json", encoding="utf-8") as file:
         return os.path.join(json.load(file)["directories"]["source"], "perf", PROGRAMS["python"])
 

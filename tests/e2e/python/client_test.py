@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ctypes
 import os
 import pickle
 import re
@@ -120,11 +119,6 @@ for module in (balancing, services):
 
 def test_work_goes_to_a_healthy_node(scene: harness.Scene) -> None:
     configs = start_nodes(scene, control={"group": ""})
-    library = ctypes.CDLL("libringroad.so.0")
-    if not hasattr(library, "load_balancer_select"):
-        lacking = example(scene, "work", 1, "word")
-        assert lacking.finish() == 1 and "has no load_balancer" in lacking.text(), lacking.tail()
-        raise harness.Skip("this libringroad does not balance")
     scene.controls(configs)
     scene.ready(configs)
     for node in (1, 2):
@@ -170,6 +164,16 @@ def test_structs_have_the_fields_of_the_headers(_: harness.Scene) -> None:
         body = text.partition(f"}} {name};")[0].rpartition("typedef struct {")[2]
         fields = re.findall(r"(\w+)(?:\[\w+\])?[;,]", body)
         assert fields == [field[0] for field in layout._fields_], (name, fields)
+
+
+def test_a_library_of_another_release_is_refused(scene: harness.Scene) -> None:
+    """Its file names another release, or it lacks a function."""
+    scene.offer_python_client()
+    for change in ("RELEASE = '99.0.0'", "FUNCTIONS['dist_net_of_the_future'] = (None,)"):
+        done = scene.run(sys.executable, "-c",
+                         f"import ringroad; ringroad.library.{change}; ringroad.Node(1)")
+        assert done.code == 1 and re.search(
+            "Unsupported: this Python package is of release .*; fix: ", done.err[-1]), done.tail()
 
 
 def test_pip_installs_what_is_committed(scene: harness.Scene) -> None:

@@ -22,7 +22,7 @@ from models_test import raises, until, with_agents
 from python_scene import refuses
 import ringroad
 from ringroad import Agent, AsyncAgent, Request
-from ringroad.library import load_agents
+from ringroad.library import load
 
 
 @with_agents
@@ -45,7 +45,7 @@ async def test_a_read_that_gives_up_uses_no_attempt(_: harness.Scene, me: AsyncA
 
 @with_agents
 def test_what_comes_with_ctrl_c_is_not_lost(_: harness.Scene, me: Agent, reader: Agent) -> None:
-    library = load_agents()
+    library = load()
     real_next = library.dist_agent_next
 
     def interrupted_next(*arguments: object) -> int:

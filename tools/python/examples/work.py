@@ -12,10 +12,7 @@ from ringroad import balancing
 LENGTH = 2000
 
 here = int(sys.argv[1])
-try:
-    balancing.start(here)
-except ringroad.Unsupported as error:
-    sys.exit(f"{error}")
+balancing.start(here)
 with ringroad.Node(here) as node:
     for word in sys.argv[2:]:
         with balancing.chosen() as worker:

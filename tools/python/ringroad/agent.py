@@ -27,7 +27,7 @@ from ringroad.errors import Closed, TooLarge
 from ringroad.handles import Handle
 from ringroad.infos import AgentInfo, JobInfo, StreamInfo, stream_info
 from ringroad.keys import Keys
-from ringroad.library import VisitAgent, VisitStream, later, load_agents, options
+from ringroad.library import VisitAgent, VisitStream, load, options
 from ringroad.queues import Queues
 from ringroad.serving import Service, Services
 from ringroad.sources import Change, DeadLetter, DeadLetters, Entries, Entry, Presence, Source
@@ -55,7 +55,7 @@ class Agent(Queues):
     def __init__(self, name: str | None = None, node: int = 0, *, config: str | None = None,
                  socket: str | None = None, lease: float = 3,
                  timeout: float | None = TIMEOUT) -> None:
-        self._library = library = load_agents()
+        self._library = library = load()
         node = node_of(node, config, socket)
         arguments = (maybe_name_of(name),
                      options(count_of(node, "node", 64, least=0), config, socket),
@@ -256,7 +256,7 @@ class Agent(Queues):
                 timeout: float | None, history: int = 0) -> Handle:
         if history:
             return self._handle.make_source(
-                "follower", later("dist_agent_resume"), name_of(pattern),
+                "follower", load().dist_agent_resume, name_of(pattern),
                 follow_of(kind, since, name), count_of(history, "history", 1 << 63),
                 timeout_ms(timeout))
         return self._handle.make_source(
@@ -364,7 +364,7 @@ class Term:
     """The time in which an agent leads. `number` is higher than that of each earlier term."""
 
     def __init__(self, handle: Handle, keys: Keys) -> None:
-        self._handle, self._keys, self._library = handle, keys, load_agents()
+        self._handle, self._keys, self._library = handle, keys, load()
         with handle as pointer:
             self.number: int = self._library.dist_agent_term_number(pointer)
 

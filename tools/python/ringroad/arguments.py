@@ -13,7 +13,7 @@ import typing
 
 from ringroad.errors import AGENT_INVALID, AgentError, agent_error
 from ringroad.library import (AgentFollow, AgentKeep, AgentQueueSettings, AgentWrite, Buffer,
-                              buffer_of, load_agents)
+                              buffer_of, load)
 
 TIMEOUT = 10  # longer than an election, a restart of the node, or the lease of a killed agent
 Data = Buffer  # or a str, which is sent as UTF-8
@@ -33,7 +33,7 @@ _FOR_EVER = 1e9  # seconds
 
 
 def invalid(text: str) -> AgentError:
-    return agent_error(load_agents(), AGENT_INVALID, text)
+    return agent_error(load(), AGENT_INVALID, text)
 
 
 def node_of(node: int, config: str | None, socket: str | None) -> int:

@@ -7,7 +7,7 @@ import time
 import typing
 
 from ringroad.errors import NotConnected, RingroadError, TimedOut, last_error
-from ringroad.library import BalancerRequest, later, load_balancing
+from ringroad.library import BalancerRequest, load
 
 # Algorithms of load_balancer.h.
 ROUND_ROBIN, LEAST_LOADED, LATENCY, ADAPTIVE, CONSISTENT_HASH = range(5)
@@ -16,7 +16,7 @@ ROUND_ROBIN, LEAST_LOADED, LATENCY, ADAPTIVE, CONSISTENT_HASH = range(5)
 def start(node: int = 0, *, config: str | None = None) -> None:
     """Call this first. `node` or `config` says whose view to take, on a machine with several. A
     process has one view: another node raises an error."""
-    library = load_balancing()
+    library = load()
     if (node or config) and library.dist_net_init(node, config.encode() if config else None, None,
                                                   None):
         raise last_error(library)
@@ -31,7 +31,7 @@ def choose(algorithm: int = ADAPTIVE, *, key: bytes = b"", service: str = "",
     `service` means: only nodes that have it. `among` and `besides` are nodes that may be chosen,
     and that may not. Raises an error when there is none.
     """
-    library, node = load_balancing(), ctypes.c_uint32()
+    library, node = load(), ctypes.c_uint32()
     request = BalancerRequest(algorithm, 0, 0, key or None, len(key), service.encode() or None,
                               _mask(among), _mask(besides), None)
     if library.load_balancer_select(request, node, 1) != 1:
@@ -42,14 +42,13 @@ def choose(algorithm: int = ADAPTIVE, *, key: bytes = b"", service: str = "",
 def report(node: int, seconds: float | None) -> None:
     """How long a chosen node took to answer; None: it failed. Each choice needs one report, or is
     taken back."""
-    load_balancing().load_balancer_report_request_result(node, seconds is not None,
-                                                         int((seconds or 0) * 1e9))
+    load().load_balancer_report_request_result(node, seconds is not None, int((seconds or 0) * 1e9))
 
 
 def take_back(node: int) -> None:
     """The chosen node was not asked after all, such as without room to send. That is no failure.
     Other nodes are preferred for a moment, also those of other zones."""
-    later("load_balancer_take_back")(node)
+    load().load_balancer_take_back(node)
 
 
 @contextlib.contextmanager

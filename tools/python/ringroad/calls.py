@@ -7,7 +7,7 @@ import time
 from ringroad.arguments import Data, deadline_in, ms_until, name_of, sized, text_of
 from ringroad.errors import AGENT_FAILED, AGENT_TIMEOUT, agent_error
 from ringroad.handles import Handle
-from ringroad.library import AgentMessage, load_agents
+from ringroad.library import AgentMessage, load
 from ringroad.sources import FAILURE, Bounded, Source
 from ringroad.waiters import Waiter
 
@@ -27,14 +27,14 @@ class Parts(Bounded[bytes]):
             return None
         part = await self._take(waiter, min(deadline, self._deadline), self._read)
         if part is None and time.monotonic() >= self._deadline:
-            raise agent_error(load_agents(), AGENT_TIMEOUT, self._timeout_text())
+            raise agent_error(load(), AGENT_TIMEOUT, self._timeout_text())
         return None if self.is_over and not part else part
 
     def _read(self, message: AgentMessage, data: bytes) -> bytes:
         if message.kind != _PART:
             self._end()
         if message.kind == FAILURE:
-            raise agent_error(load_agents(), AGENT_FAILED, self._failure_text(message, data))
+            raise agent_error(load(), AGENT_FAILED, self._failure_text(message, data))
         return data
 
     def _timeout_text(self) -> str:
@@ -62,7 +62,7 @@ class _WholeReply(Parts):
 
 
 async def _begin(waiter: Waiter, agent: Handle, name: str, data: Data, deadline: float) -> Handle:
-    library, callee, payload = load_agents(), name_of(name), sized(data)
+    library, callee, payload = load(), name_of(name), sized(data)
 
     def begin() -> Handle:
         return agent.source("call", library.dist_agent_begin_call, callee, *payload,

@@ -11,7 +11,7 @@ from ringroad import helpers
 from ringroad.agent import Agent, Term
 from ringroad.arguments import deadline_in, seconds_until
 from ringroad.errors import AGENT_TIMEOUT, agent_error
-from ringroad.library import load_agents
+from ringroad.library import load
 from ringroad.waiting import Renewed
 from ringroad.wakeups import Flag
 
@@ -57,7 +57,7 @@ class Candidates(Renewed):
                 if earlier.name != name or not earlier.claim():
                     continue
                 if not await self._wait(earlier, deadline):
-                    raise agent_error(load_agents(), AGENT_TIMEOUT, f"another agent leads {name}")
+                    raise agent_error(load(), AGENT_TIMEOUT, f"another agent leads {name}")
                 if not earlier.term.exception():  # else its own timeout may have been shorter
                     return earlier.term.result()
         own = _Candidate(agent, name, seconds_until(deadline), self._abandoned)

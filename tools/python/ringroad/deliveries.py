@@ -12,7 +12,7 @@ import typing
 from ringroad.arguments import Data, sized, text_of
 from ringroad.errors import Closed, Failed, Pass, Postpone, Reject, Retry, TooLarge
 from ringroad.handles import Handle, Received, check, message_at
-from ringroad.library import VisitAgent, has, later, load_agents
+from ringroad.library import VisitAgent, load
 
 _JOB = 2  # of dist_agent_kind_t
 _WHY_CHARACTERS_MAX = 500
@@ -39,18 +39,18 @@ class Request:
         The handler should then stop; a task is cancelled. What it returns is ignored.
         """
         with contextlib.suppress(Closed), self._message as pointer:
-            return bool(load_agents().dist_agent_revoked(pointer))
+            return bool(load().dist_agent_revoked(pointer))
         return True
 
     def reply_part(self, data: Data) -> None:
         """Sends a part of the reply to a call. The handler's result is the last part."""
         with self._message as pointer:
-            check(load_agents().dist_agent_reply_part(pointer, *sized(data)))
+            check(load().dist_agent_reply_part(pointer, *sized(data)))
 
     def extend(self) -> None:
         """Says that a job is still in work: its queue's patience begins anew."""
         with self._message as pointer:
-            check(load_agents().dist_agent_extend(pointer))
+            check(load().dist_agent_extend(pointer))
 
 
 class Delivery:
@@ -72,7 +72,7 @@ class Delivery:
     def is_revoked(self) -> bool:
         """Unlike Request.revoked, it stays false when the agent is closed."""
         with self._lock:
-            return bool(self._pointer and load_agents().dist_agent_revoked(self._pointer))
+            return bool(self._pointer and load().dist_agent_revoked(self._pointer))
 
     def begin(self) -> bool:
         """Call it just before the handler. False: the request has gone back, and must not run."""
@@ -114,7 +114,7 @@ class Delivery:
 
     def _send_result(self, message: ctypes.c_void_p, result: Data | None) -> None:
         try:
-            check(load_agents().dist_agent_finish(message, *_result_of(result)))
+            check(load().dist_agent_finish(message, *_result_of(result)))
         except (TypeError, UnicodeError, TooLarge) as error:
             why = f"{type(error).__name__}: {error}"
             _log.error("the handler of %s has failed: %s", self.request.name, why)
@@ -124,7 +124,7 @@ class Delivery:
 
     def _has_peers(self) -> bool:
         """Whether another agent serves this queue. True if that cannot be found out quickly."""
-        library, offers = load_agents(), set()
+        library, offers = load(), set()
         visit = VisitAgent(lambda _, name, node, service: offers.add((name, service)))
         with contextlib.suppress(Closed), self._agent as agent:
             if library.dist_agent_list_agents(agent, _LIST_TIMEOUT_MS, visit, None) == 0:
@@ -134,14 +134,13 @@ class Delivery:
 
     def _give_up(self, message: ctypes.c_void_p, error: BaseException) -> None:
         """If this fails, the release of the message gives it back."""
-        library = load_agents()
+        library = load()
         why = _describe(error)[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(errors="replace")
         is_postponed = isinstance(error, Postpone) and self.request.is_job
-        if (isinstance(error, Pass) or not self._has_begun
-                or is_postponed and not has("dist_agent_postpone")):
+        if isinstance(error, Pass) or not self._has_begun:
             library.dist_agent_pass(message)
         elif isinstance(error, Retry):
-            retry = later("dist_agent_postpone") if is_postponed else library.dist_agent_retry
+            retry = library.dist_agent_postpone if is_postponed else library.dist_agent_retry
             retry(message, math.ceil(error.after * 1000), why)
         elif isinstance(error, Reject):
             library.dist_agent_reject(message, why)

@@ -17,7 +17,7 @@ from ringroad.arguments import Data
 from ringroad.deliveries import Delivery, Request
 from ringroad.errors import Failed, Pass, Retry
 from ringroad.handles import Handle, Received, check, release_unseen
-from ringroad.library import has, later, load_agents
+from ringroad.library import load
 from ringroad.serving import UNFINISHED, Runner
 from ringroad.waiters import Coroutine
 
@@ -55,7 +55,7 @@ class Dispatcher(Runner):
                     self._changed.wait_for(lambda: not self.running)
 
     def _take(self, count: int) -> list[Delivery]:
-        library = load_agents()
+        library = load()
         pointers, taken = (ctypes.c_void_p * count)(), ctypes.c_size_t()
         with self.source as source:
             check(library.dist_agent_next_many(source, -1, pointers, count, taken))
@@ -136,12 +136,10 @@ class Dispatcher(Runner):
 
     def _perhaps_revoked(self) -> list[Delivery]:
         new, self._new = self._new, []
-        if not has("dist_agent_revocations"):
-            return list(self._tasks)
         seen = self._revocations
         with self._changed:
             if self.running:  # else work() may have freed the source
-                self._revocations = later("dist_agent_revocations")(self.source.pointer)
+                self._revocations = load().dist_agent_revocations(self.source.pointer)
         return new if self._revocations == seen else list(self._tasks)
 
     def _cancel_all(self) -> None:

@@ -70,7 +70,7 @@ class HistoryLost(RegistryError):
 
 
 class Unsupported(RingroadError):
-    """The installed libringroad lacks a function, or the cluster keeps no streams."""
+    """libringroad is missing or of another release, or the cluster keeps no streams."""
 
 
 class AgentError(RingroadError):

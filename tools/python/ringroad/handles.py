@@ -11,7 +11,7 @@ import typing
 
 from ringroad.errors import AGENT_CLOSED, agent_error
 from ringroad.helpers import interruptibly
-from ringroad.library import AgentMessage, load_agents
+from ringroad.library import AgentMessage, load
 from ringroad.waiting import Renewed
 
 Function = typing.Callable[..., typing.Any]  # of the library
@@ -27,7 +27,7 @@ class _Counting(Renewed):
 def check(code: int) -> None:
     """In the thread that made the call."""
     if code:
-        raise agent_error(load_agents(), code)
+        raise agent_error(load(), code)
 
 
 class Handle:
@@ -49,7 +49,7 @@ class Handle:
         with self._counting.lock:
             if self.is_closed:
                 what = self._agent.what if self._agent and self._agent.is_closed else self.what
-                raise agent_error(load_agents(), AGENT_CLOSED, f"this {what} is closed")
+                raise agent_error(load(), AGENT_CLOSED, f"this {what} is closed")
             self._users += 1
         return self.pointer
 
@@ -76,8 +76,8 @@ class Handle:
             handles, is_in_use = self._handles.copy(), self._users > 1
         for handle in handles:
             handle.close()
-        if is_in_use and self._free is load_agents().dist_agent_source_close:
-            load_agents().dist_agent_source_stop(self.pointer)
+        if is_in_use and self._free is load().dist_agent_source_close:
+            load().dist_agent_source_stop(self.pointer)
         if on_close := self.on_close:
             on_close()
         self.__exit__()
@@ -108,17 +108,17 @@ class Handle:
 
     def source(self, what: str, function: Function, *arguments: object) -> Handle:
         """A new source of this agent. It calls the function in this thread."""
-        return Handle(what, load_agents().dist_agent_source_close, self).fill(
+        return Handle(what, load().dist_agent_source_close, self).fill(
             function, self.pointer, *arguments)
 
     def make_source(self, what: str, function: Function, *arguments: object) -> Handle:
         """As source(), from a function that may wait."""
-        return self.make(what, load_agents().dist_agent_source_close, function, *arguments)
+        return self.make(what, load().dist_agent_source_close, function, *arguments)
 
 
 def release_unseen(message: ctypes.c_void_p | int) -> None:
     """Releases a message that the program never got. A job or inbox message uses no attempt."""
-    library = load_agents()
+    library = load()
     library.dist_agent_pass(message)  # it refuses other kinds, and what has an answer
     library.dist_agent_release(message)
 
@@ -130,7 +130,7 @@ class Received(Handle):
         super().__init__("message", release_unseen, agent)
 
     def mark_seen(self) -> None:
-        self._free = load_agents().dist_agent_release
+        self._free = load().dist_agent_release
 
 
 def message_at(pointer: ctypes.c_void_p) -> tuple[AgentMessage, bytes]:

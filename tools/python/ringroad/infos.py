@@ -1,13 +1,13 @@
 """What an agent reports of agents, streams and jobs.
 
-Programs unpack these tuples, so members of later releases are attributes outside the tuple.
+Programs unpack these tuples, so further members are attributes outside the tuple.
 """
 from __future__ import annotations
 
 import typing
 
 from ringroad.arguments import WHEN_FULL, text_of
-from ringroad.library import AgentJob, AgentStreamInfo, has
+from ringroad.library import AgentJob, AgentStreamInfo
 
 
 class AgentInfo(typing.NamedTuple):
@@ -35,7 +35,7 @@ class _StreamTuple(typing.NamedTuple):
 
 
 class StreamInfo(_StreamTuple):
-    """The attributes below describe queues; see Agent.declare(). Older libraries leave them 0."""
+    """The attributes below describe queues; see Agent.declare()."""
     delayed: int = 0  # of the waiting jobs, those that are not due
     paused: bool = False
     rate: float = 0
@@ -64,8 +64,7 @@ class JobInfo(_JobTuple):
 def job_info(job: AgentJob) -> JobInfo:
     info = JobInfo(job.id, text_of(job.state_name), job.attempts, text_of(job.last_error),
                    job.due_in_ms / 1000, text_of(job.sender), job.time_ns / 1e9, job.size)
-    if has("dist_agent_list_jobs"):
-        info.position = job.position
+    info.position = job.position
     return info
 
 
@@ -76,9 +75,8 @@ def stream_info(stream: AgentStreamInfo) -> StreamInfo:
                       text_of(stream.slowest), keep.bytes_max, keep.age_max_ms / 1000,
                       dict(enumerate(WHEN_FULL)).get(keep.when_full), keep.attempts_max,
                       keep.patience_ms / 1000, keep.copies or None)
-    if has("dist_agent_set_queue"):
-        queue = stream.queue
-        info.delayed, info.paused, info.rate = stream.delayed, queue.is_paused, queue.rate
-        info.backoff, info.backoff_max = queue.backoff_ms / 1000, queue.backoff_max_ms / 1000
-        info.results, info.deleted = queue.results_ms / 1000, stream.deleted
+    queue = stream.queue
+    info.delayed, info.paused, info.rate = stream.delayed, queue.is_paused, queue.rate
+    info.backoff, info.backoff_max = queue.backoff_ms / 1000, queue.backoff_max_ms / 1000
+    info.results, info.deleted = queue.results_ms / 1000, stream.deleted
     return info

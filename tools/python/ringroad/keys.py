@@ -15,7 +15,7 @@ import weakref
 from ringroad import helpers
 from ringroad.arguments import bytes_of, deadline_in
 from ringroad.errors import AGENT_CLOSED, Closed, RingroadError, agent_error
-from ringroad.library import RegistryWatch, load_agents
+from ringroad.library import RegistryWatch, load
 from ringroad.registry import PAUSE, Event, Registry, Text, after, end_of, history_lost, is_passing
 from ringroad.waiters import THREAD, Waiter, run
 from ringroad.wakeups import Flag
@@ -181,7 +181,7 @@ class Keys(Registry):
 
     def _check_open(self) -> None:
         if self._is_closed:
-            raise agent_error(load_agents(), AGENT_CLOSED, "this agent is closed")
+            raise agent_error(load(), AGENT_CLOSED, "this agent is closed")
 
     def watch(self, key: Text, *, prefix: bool = False, revision: int = 0,
               timeout: float | None = None) -> typing.Iterator[Event]:

@@ -5,8 +5,10 @@ ctypes releases the interpreter lock during each call.
 """
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import functools
+import re
 import typing
 from ctypes import POINTER, c_bool, c_char, c_char_p, c_float, c_int, c_int32, c_int64, c_size_t
 from ctypes import c_double, c_uint16, c_uint32, c_uint64, c_void_p
@@ -14,6 +16,7 @@ from ctypes import c_double, c_uint16, c_uint32, c_uint64, c_void_p
 from ringroad.errors import Unsupported
 
 NAME = "libringroad.so.0"
+RELEASE = "0.5.0"  # as in meson.build; pyproject.toml reads it
 Library = typing.Any  # a ctypes.CDLL whose functions have their types
 Buffer = typing.Any  # bytes, a bytearray, a memoryview, an array, a numpy array
 
@@ -170,6 +173,8 @@ VisitAgent = ctypes.CFUNCTYPE(None, c_void_p, c_char_p, c_uint32, c_char_p)
 
 _ITEM, _KEY = POINTER(RegistryItem), (c_char_p, c_size_t)
 _RESULT = POINTER(RegistryResult)
+_MADE, _WRITTEN = POINTER(c_void_p), POINTER(AgentWritten)
+_ENTRIES = (POINTER(AgentBytes), c_size_t)
 Functions = dict[str, tuple[typing.Any, ...]]
 # The type of the result, then those of the arguments.
 FUNCTIONS: Functions = {
@@ -194,6 +199,7 @@ FUNCTIONS: Functions = {
     "dist_net_reason_name": (c_char_p, c_int),
     "dist_net_last_error": (c_char_p,),
     "dist_net_error_details": (ErrorDetails,),
+    "dist_net_accepted_nodes": (c_uint64,),
     "dist_registry_open": (c_int, POINTER(Options), POINTER(c_void_p)),
     "dist_registry_close": (None, c_void_p),
     "dist_registry_strerror": (c_char_p, c_int),
@@ -214,19 +220,16 @@ FUNCTIONS: Functions = {
     "dist_registry_append": (c_int, c_void_p, *_KEY, c_uint32, POINTER(c_uint64)),
     "dist_registry_read_log": (c_int, c_void_p, c_uint64, c_uint32, POINTER(RegistryEntry),
                                POINTER(c_uint32), POINTER(c_uint64)),
-}
-# Functions that earlier releases lack.
-BALANCING: Functions = {
+    "dist_registry_revision": (c_uint64, c_void_p),
+    "dist_registry_lease_hold": (c_int, c_void_p, c_uint64, c_uint32, POINTER(c_uint64)),
+    "dist_registry_poll_writes": (c_int, c_void_p, c_uint32, POINTER(RegistryWrite),
+                                  POINTER(c_uint32)),
+    "dist_registry_propose_async": (c_int, c_void_p, *_KEY, c_uint32, c_uint64),
+    "dist_registry_put_async": (c_int, c_void_p, *_KEY, *_KEY, c_uint64, c_uint32, c_uint64),
     "load_balancer_init": (c_int,),
     "load_balancer_select": (c_uint32, POINTER(BalancerRequest), POINTER(c_uint32), c_uint32),
     "load_balancer_report_request_result": (None, c_uint32, c_bool, c_uint64),
-}
-
-REVISIONS: Functions = {
-    "dist_registry_revision": (c_uint64, c_void_p),
-}
-
-SERVICES: Functions = {
+    "load_balancer_take_back": (None, c_uint32),
     "service_discovery_init": (c_int, c_uint32, c_char_p),
     "service_discovery_register_service": (c_int, c_char_p, c_char_p, POINTER(Endpoint), c_uint32,
                                            c_char_p),
@@ -238,11 +241,6 @@ SERVICES: Functions = {
                                  c_void_p),
     "service_discovery_get_metadata": (c_size_t, POINTER(FoundService), c_char_p, c_size_t),
     "service_discovery_watch": (c_int, POINTER(c_uint64), c_uint32),
-}
-
-_MADE, _WRITTEN = POINTER(c_void_p), POINTER(AgentWritten)
-_ENTRIES = (POINTER(AgentBytes), c_size_t)
-AGENTS: Functions = {
     "dist_agent_open": (c_int, c_char_p, POINTER(Options), c_uint32, c_int64, _MADE),
     "dist_agent_close": (None, c_void_p),
     "dist_agent_interrupt": (None, c_void_p),
@@ -292,11 +290,6 @@ AGENTS: Functions = {
     "dist_agent_term_number": (c_uint64, c_void_p),
     "dist_agent_term_put": (c_int, c_void_p, *_KEY, *_KEY, c_int64),
     "dist_agent_resign": (None, c_void_p),
-}
-
-
-# Each is declared when it is first used.
-LATER: Functions = {
     "dist_agent_begin_write": (c_int, c_void_p, c_int, c_char_p, *_ENTRIES, c_void_p,
                                POINTER(AgentWrite), c_int64, _MADE),
     "dist_agent_delete_dead_letter": (c_int, c_void_p, c_char_p, c_uint64, c_int64),
@@ -313,70 +306,41 @@ LATER: Functions = {
                              c_int64),
     "dist_agent_skipped": (c_uint64, c_void_p),
     "dist_agent_watch_job": (c_int, c_void_p, c_char_p, c_uint64),
-    "dist_net_accepted_nodes": (c_uint64,),
-    "dist_registry_lease_hold": (c_int, c_void_p, c_uint64, c_uint32, POINTER(c_uint64)),
-    "dist_registry_poll_writes": (c_int, c_void_p, c_uint32, POINTER(RegistryWrite),
-                                  POINTER(c_uint32)),
-    "dist_registry_propose_async": (c_int, c_void_p, *_KEY, c_uint32, c_uint64),
-    "dist_registry_put_async": (c_int, c_void_p, *_KEY, *_KEY, c_uint64, c_uint32, c_uint64),
-    "load_balancer_take_back": (None, c_uint32),
 }
 
 
 def declare(library: Library, functions: Functions) -> Library:
-    """Gives the library's functions their types. Fails when it lacks one."""
+    """Gives the library's functions their types."""
     for name, (result, *arguments) in functions.items():
-        try:
-            function = getattr(library, name)
-        except AttributeError:
-            raise Unsupported(f"{NAME} has no {name}(): it is of an earlier release; install the "
-                              "libringroad0 that belongs to this package") from None
+        function = getattr(library, name)
         function.restype, function.argtypes = result, arguments
     return library
 
 
+def _loaded_release() -> str:
+    """From the name of the library's file. Empty for a copy that has another name."""
+    with contextlib.suppress(OSError), open("/proc/self/maps", "rb") as maps:
+        if found := re.search(rb"/libringroad\.so\.(\d+\.\d+\.\d+)", maps.read()):
+            return found[1].decode()
+    return ""
+
+
 @functools.cache
 def load() -> Library:
+    """Raises Unsupported unless the library is of this package's release."""
     try:
         library = ctypes.CDLL(NAME)
     except OSError as reason:
         raise Unsupported(f"{reason}; install libringroad0, or for a build or a tarball run: "
                           ". DIRECTORY/env") from None
-    return declare(library, FUNCTIONS)
-
-
-@functools.cache
-def load_balancing() -> Library:
-    return declare(load(), BALANCING)
-
-
-@functools.cache
-def load_revisions() -> Library:
-    return declare(load(), REVISIONS)
-
-
-@functools.cache
-def load_services() -> Library:
-    return declare(load(), SERVICES)
-
-
-@functools.cache
-def load_agents() -> Library:
-    return declare(load(), AGENTS)
-
-
-@functools.cache
-def later(name: str) -> typing.Callable[..., typing.Any]:
-    """A function of LATER."""
-    function: typing.Callable[..., typing.Any] = getattr(
-        declare(load(), {name: LATER[name]}), name)
-    return function
-
-
-@functools.cache
-def has(name: str) -> bool:
-    """Whether the library has a function of LATER, and so the struct members that came with it."""
-    return hasattr(load(), name)
+    release = _loaded_release()
+    if release in ("", RELEASE):
+        with contextlib.suppress(AttributeError):  # it lacks a function
+            return declare(library, FUNCTIONS)
+    theirs = "another release" if release in ("", RELEASE) else f"release {release}"
+    raise Unsupported(f"this Python package is of release {RELEASE}, and {NAME} is of {theirs}; "
+                      "fix: install both from one release, or for a build or a tarball run: "
+                      ". DIRECTORY/env")
 
 
 def options(node: int, config: str | None, socket: str | None, name: str | None = None) -> Options:

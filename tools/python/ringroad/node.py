@@ -15,7 +15,7 @@ from ringroad.arrivals import REPLIES, TYPE_MAX, Arrivals, Message, Outcome, Que
 from ringroad.attachment import Attachment, Claim
 from ringroad.errors import (Disconnected, NotConnected, RingroadError, TimedOut, WouldBlock,
                              is_node_away, last_error)
-from ringroad.library import Buffer, NodeInfo, Outgoing, later, options, pointer_to
+from ringroad.library import Buffer, NodeInfo, Outgoing, options, pointer_to
 from ringroad.waiting import Tasks, Threads
 
 HIGH, NORMAL, LOW = 1, 4, 7  # priorities
@@ -203,11 +203,10 @@ class Node:
 
         With a token, there is an outcome for each of them. While a slow node is at its limit of
         messages, no node accepts it: try again. A node that has stalled is skipped after 650 ms."""
-        accepted_nodes = later("dist_net_accepted_nodes")
         message, keeper = self._outgoing(BROADCAST, kind, payload, priority, token)
         self._offer(message)
         del keeper
-        return Accepted.by(accepted_nodes())
+        return Accepted.by(self._attachment.library.dist_net_accepted_nodes())
 
     def claim(self, size: int) -> Claim:
         """Memory to write a message into, which saves the copy. commit() sends it."""

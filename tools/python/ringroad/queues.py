@@ -12,7 +12,7 @@ from ringroad.arguments import (KINDS, TIMEOUT, Data, Kind, choice_of, count_of,
 from ringroad.errors import NotFound
 from ringroad.handles import Function, Handle
 from ringroad.infos import JobInfo, job_info
-from ringroad.library import AgentQueueSettings, Library, VisitJob, later
+from ringroad.library import AgentQueueSettings, Library, VisitJob, load
 from ringroad.results import KEY_WINDOW, JobResult
 from ringroad.sources import Done, Source
 from ringroad.waiters import THREAD, run
@@ -73,7 +73,7 @@ class Queues:
         For the next page, pass the last job's `position` as `after`. A short page is the last.
         """
         return self._visit_jobs(
-            later("dist_agent_list_jobs"), KINDS.index("dead letters" if dead else "queue"),
+            load().dist_agent_list_jobs, KINDS.index("dead letters" if dead else "queue"),
             name_of(queue), count_of(after, "after", 1 << 63, least=0), count_of(limit, "limit"),
             timeout_ms(timeout))
 
@@ -96,7 +96,7 @@ class Queues:
         if job is not None:
             if kind != "queue":
                 raise invalid("only a queue's dead letters can be resubmitted one by one")
-            return int(self._change_job(later("dist_agent_resubmit_one"), queue, job, timeout))
+            return int(self._change_job(load().dist_agent_resubmit_one, queue, job, timeout))
         count = ctypes.c_uint64()
         self._handle.call(self._library.dist_agent_resubmit, choice_of(kind, "kind", KINDS),
                           name_of(queue), timeout_ms(timeout), count)
@@ -104,7 +104,7 @@ class Queues:
 
     def delete_dead_letter(self, queue: str, job: int, timeout: float | None = TIMEOUT) -> bool:
         """False: no dead letter has that id."""
-        return self._change_job(later("dist_agent_delete_dead_letter"), queue, job, timeout)
+        return self._change_job(load().dist_agent_delete_dead_letter, queue, job, timeout)
 
     def _change_job(self, function: Function, queue: str, job: int, timeout: float | None) -> bool:
         with contextlib.suppress(NotFound):
@@ -122,5 +122,5 @@ class Queues:
 
     def _set_queue(self, queue: str, settings: AgentQueueSettings, which: int,
                    timeout: float | None) -> None:
-        self._handle.call(later("dist_agent_set_queue"), name_of(queue), settings, which,
+        self._handle.call(load().dist_agent_set_queue, name_of(queue), settings, which,
                           timeout_ms(timeout))

@@ -18,11 +18,11 @@ import typing
 from ringroad.arguments import bytes_of, node_of
 from ringroad.attachment import Attachment, Owned
 from ringroad.errors import (FORK_ADVICE, REGISTRY_COMPACTED, REGISTRY_TIMED_OUT, HistoryLost,
-                             RegistryError, RingroadError, Unsupported, is_node_away, last_error,
+                             RegistryError, RingroadError, is_node_away, last_error,
                              registry_error)
 from ringroad.library import (NodeInfo, Options, RegistryCompare, RegistryEntry, RegistryEvent,
-                              RegistryItem, RegistryResult, RegistryWatch, RegistryWrite, later,
-                              load, load_revisions, options)
+                              RegistryItem, RegistryResult, RegistryWatch, RegistryWrite, load,
+                              options)
 from ringroad.stopping import in_handler
 from ringroad.waiting import SLICE, Renewed
 
@@ -149,7 +149,7 @@ class Items(typing.Iterator[Item]):
     """Keys in order. They are read by pages, as the caller goes on."""
 
     def __init__(self, start: bytes,
-                 read: typing.Callable[[bytes], tuple[list[Item], bool, int | None]]) -> None:
+                 read: typing.Callable[[bytes], tuple[list[Item], bool, int]]) -> None:
         self._start, self._read, self._more = start, read, True
         self._page: collections.deque[Item] = collections.deque()
         self._revision: int | None = None
@@ -175,7 +175,6 @@ class Items(typing.Iterator[Item]):
 
         It may repeat a change that a later page shows already.
         """
-        load_revisions()  # raises Unsupported if the pages do not tell it
         if self._revision is None:
             self._refill()
         return self._revision or 0
@@ -300,7 +299,7 @@ class Registry(Renewed):
         The answer may be another thread's. That of items() has a revision of its own.
         """
         with self.lock:
-            return int(load_revisions().dist_registry_revision(self._pointer))
+            return int(self._library.dist_registry_revision(self._pointer))
 
     # ---- keys ----
 
@@ -350,16 +349,13 @@ class Registry(Renewed):
 
     @_in_turn
     def _range(self, start: bytes, end: bytes, consistency: int,
-               timeout: float) -> tuple[list[Item], bool, int | None]:
-        """A page of keys, whether there are more, and the registry's revision where it is told."""
+               timeout: float) -> tuple[list[Item], bool, int]:
+        """A page of keys, whether there are more, and the registry's revision."""
         page, count, more = (RegistryItem * _PAGE)(), ctypes.c_uint32(_PAGE), ctypes.c_bool()
         self._call("dist_registry_range", *_sized(start), *_sized(end), consistency, _ms(timeout),
                    page, count, more)
         found = [_item(item) for item in page[:count.value]]
-        try:
-            revision = int(load_revisions().dist_registry_revision(self._pointer))
-        except Unsupported:
-            revision = None
+        revision = self._library.dist_registry_revision(self._pointer)
         return found, more.value and bool(found), revision
 
     @_in_turn
@@ -371,8 +367,6 @@ class Registry(Renewed):
         restart of the node.
         """
         number, name = ctypes.c_uint64(), f"dist_registry_lease_{'hold' if hold else 'grant'}"
-        if hold:
-            later(name)
         self._call(name, _ms(seconds), _ms(timeout), number)
         return Lease(self, number.value)
 
@@ -443,7 +437,6 @@ class Registry(Renewed):
         return self._start("dist_registry_propose_async", *_sized(data), _ms(timeout))
 
     def _start(self, name: str, *arguments: object) -> Write:
-        later(name)
         write = Write(self._collect)
         while True:
             with self.lock:
@@ -456,7 +449,6 @@ class Registry(Renewed):
 
     @_in_turn
     def _collect(self, wait: float) -> None:
-        later("dist_registry_poll_writes")
         if not self._report_count:  # else an exception such as KeyboardInterrupt has left some
             self._report_count.value = _WRITES_MAX
             self._call("dist_registry_poll_writes", _ms(wait), self._reports, self._report_count)

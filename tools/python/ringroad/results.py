@@ -14,7 +14,7 @@ from ringroad.arguments import (TIMEOUT, Data, bytes_of, count_of, deadline_in, 
                                 ms_until, name_of, text_of, write_of)
 from ringroad.errors import AGENT_NOT_FOUND, AGENT_TIMEOUT, agent_error
 from ringroad.handles import Handle, check, message_at
-from ringroad.library import AgentMessage, later, load_agents
+from ringroad.library import AgentMessage, load
 from ringroad.sources import FAILURE, Bounded, Done, Source
 from ringroad.waiters import THREAD, Waiter, run
 from ringroad.writes import StreamWrite
@@ -44,19 +44,19 @@ def _outcome(message: AgentMessage, data: bytes) -> tuple[bytes | None, str | No
 
 def _watch(watcher: Handle, queue: str, job: int) -> None:
     with watcher as pointer:
-        check(later("dist_agent_watch_job")(pointer, name_of(queue), job_id_of(job)))
+        check(load().dist_agent_watch_job(pointer, name_of(queue), job_id_of(job)))
 
 
 async def _ask_once(waiter: Waiter, agent: Handle, queue: str, job: int) -> Handle:
     return await waiter.call(
-        lambda: agent.make("result", load_agents().dist_agent_release, later("dist_agent_result"),
+        lambda: agent.make("result", load().dist_agent_release, load().dist_agent_result,
                            name_of(queue), job_id_of(job), 0), deadline_in(TIMEOUT), Handle.close)
 
 
 async def result(waiter: Waiter, agent: Handle, queue: str, job: int,
                  timeout: float | None) -> JobResult:
-    library, deadline = load_agents(), deadline_in(timeout)
-    with contextlib.closing(agent.source("watcher", later("dist_agent_job_watcher"))) as watcher:
+    library, deadline = load(), deadline_in(timeout)
+    with contextlib.closing(agent.source("watcher", load().dist_agent_job_watcher)) as watcher:
         _watch(watcher, queue, job)
         found: Handle | None = await waiter.receive(agent, watcher, deadline)
     if found is None and timeout is not None and timeout < _SHORT_TIMEOUT:
@@ -116,7 +116,7 @@ class Results(Bounded[Done]):
 
     def _check_deadline(self) -> None:
         if time.monotonic() >= self._deadline:
-            raise agent_error(load_agents(), AGENT_TIMEOUT,
+            raise agent_error(load(), AGENT_TIMEOUT,
                               f"the deadline has passed; {len(self._open):,} jobs of "
                               f"{self._queue} have no result, and stay in the queue"
                               ) from self._failure
@@ -198,7 +198,7 @@ class KeyedResults(Results):
 
     def __init__(self, agent: Handle, queue: str, payloads: typing.Iterable[Data], window: int,
                  deadline: float, keys: typing.Iterable[str], key_window: float) -> None:
-        super().__init__(agent, agent.source("map", later("dist_agent_job_watcher")), queue,
+        super().__init__(agent, agent.source("map", load().dist_agent_job_watcher), queue,
                          payloads, window, deadline)
         self._keys, self._key_window = iter(keys), key_window
         self._taken_keys: collections.deque[str] = collections.deque()  # of jobs to be submitted
@@ -249,6 +249,6 @@ async def map_jobs(waiter: Waiter, agent: Handle, queue: str, payloads: typing.I
     if keys is not None:
         return KeyedResults(agent, queue, payloads, window, deadline, keys, key_window)
     source = await waiter.call(
-        lambda: agent.source("map", load_agents().dist_agent_results, ms_until(deadline)),
+        lambda: agent.source("map", load().dist_agent_results, ms_until(deadline)),
         deadline, Handle.close)
     return Results(agent, source, queue, payloads, window, deadline)

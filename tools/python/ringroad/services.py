@@ -9,7 +9,7 @@ import ctypes
 import typing
 
 from ringroad.errors import TIMEOUT, last_error
-from ringroad.library import Endpoint, FoundService, ServiceQuery, load_services
+from ringroad.library import Endpoint, FoundService, ServiceQuery, load
 from ringroad.waiting import SLICE
 
 _METADATA_MAX, _SERVICES_MAX = 4096, 10000
@@ -29,7 +29,7 @@ class Service(typing.NamedTuple):
 def start(node: int = 0) -> None:
     """Call this first. `node` says whose view to take, on a machine with several. A process has one
     view: another node raises an error."""
-    library = load_services()
+    library = load()
     if library.service_discovery_init(node, None):
         raise last_error(library)
 
@@ -38,7 +38,7 @@ def start(node: int = 0) -> None:
 def registered(kind: str, name: str, *, endpoints: typing.Sequence[tuple[str, int]] = (),
                metadata: str = "") -> typing.Iterator[int]:
     """Registers a service for the block. Yields the message type to bind."""
-    library, own = load_services(), (kind.encode(), name.encode())
+    library, own = load(), (kind.encode(), name.encode())
     places = (Endpoint * len(endpoints))(
         *(Endpoint(host.encode(), port) for host, port in endpoints))
     if library.service_discovery_register_service(*own, places, len(endpoints), metadata.encode()):
@@ -53,7 +53,7 @@ def find(kind: str = "", *, name: str = "", zone: str = "", metadata: str = "",
          node: int = 0) -> list[Service]:
     """The services that match, in no order. Arguments that are empty match all. `metadata` has
     words that must all be there."""
-    library = load_services()
+    library = load()
     query = ServiceQuery(*(text.encode() or None for text in (kind, name, zone, metadata)), node)
     room = 64
     while True:
@@ -68,7 +68,7 @@ def find(kind: str = "", *, name: str = "", zone: str = "", metadata: str = "",
 
 def _service(found: FoundService) -> Service:
     text = ctypes.create_string_buffer(_METADATA_MAX + 1)
-    load_services().service_discovery_get_metadata(found, text, len(text))
+    load().service_discovery_get_metadata(found, text, len(text))
     endpoints = [(one.address.decode(), one.port) for one in found.endpoints[:found.endpoint_count]]
     return Service(found.type.decode(), found.name.decode(), found.node, found.zone.decode(),
                    found.message_type, found.is_reachable, endpoints,
@@ -78,7 +78,7 @@ def _service(found: FoundService) -> Service:
 def changes(timeout: float | None = None) -> typing.Iterator[None]:
     """Yields at once, and then whenever services came, went or changed. Look them up again then.
     Ends when there was no change for `timeout` seconds."""
-    library, version, waited = load_services(), ctypes.c_uint64(), 0.0
+    library, version, waited = load(), ctypes.c_uint64(), 0.0
     while timeout is None or waited < timeout:
         error = library.service_discovery_watch(version, int(SLICE * 1000))
         if error == TIMEOUT:
@@ -92,9 +92,9 @@ def changes(timeout: float | None = None) -> typing.Iterator[None]:
 
 def is_partitioned() -> bool:
     """Several nodes are lost to this one, or its side has no majority."""
-    return bool(load_services().service_discovery_is_partitioned())
+    return bool(load().service_discovery_is_partitioned())
 
 
 def has_quorum() -> bool:
     """A majority of the cluster has agreed with this node of late."""
-    return bool(load_services().service_discovery_has_quorum())
+    return bool(load().service_discovery_has_quorum())

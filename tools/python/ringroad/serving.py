@@ -11,7 +11,7 @@ from ringroad.arguments import Data, count_of, maybe_name_of, seconds_until, tex
 from ringroad.deliveries import Delivery, Request
 from ringroad.errors import Closed, Disconnected, NotFound, Retry
 from ringroad.handles import Handle
-from ringroad.library import AgentFollow, load_agents
+from ringroad.library import AgentFollow, load
 from ringroad.stopping import in_handler
 from ringroad.waiters import receive
 
@@ -84,7 +84,7 @@ class Service:
     def _start(self, runner_for: typing.Callable[[Handle], Runner], threads: int) -> None:
         if self._runner:
             raise ValueError("this service has a handler")
-        library = load_agents()
+        library = load()
         join, how = (library.dist_agent_serve, []) if self._group is None else (
             library.dist_agent_consume, [self._group])
         self._runner = runner_for(self._agent.make_source(

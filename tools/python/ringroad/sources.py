@@ -11,9 +11,9 @@ import typing
 
 from ringroad.arguments import deadline_in, text_of
 from ringroad.attachment import Owned
-from ringroad.errors import Closed, Unsupported
+from ringroad.errors import Closed
 from ringroad.handles import Handle, check, message_at
-from ringroad.library import AgentMessage, has, later, load_agents
+from ringroad.library import AgentMessage, load
 from ringroad.waiters import THREAD, Waiter, run
 
 T = typing.TypeVar("T")
@@ -148,13 +148,13 @@ class Entries(Source[Entry]):
     def _read(self, message: AgentMessage, data: bytes) -> Entry:
         entry = Entry(data, text_of(message.name), text_of(message.sender), message.position,
                       message.missed, message.attempt, message.time_ns / 1e9)
-        if entry.position and has("dist_agent_resume"):
+        if entry.position:
             entry.history = message.history
         return entry
 
     def _warn_of_skipped(self) -> None:
-        with contextlib.suppress(Unsupported), self._source as source:
-            skipped = 0 if self._is_inbox else later("dist_agent_skipped")(source)
+        with self._source as source:
+            skipped = 0 if self._is_inbox else load().dist_agent_skipped(source)
             if skipped > self.skipped:
                 _log.warning("lost events: %d; next: ringroad cluster losses",
                              skipped - self.skipped)
@@ -167,7 +167,7 @@ class Entries(Source[Entry]):
         try:
             if self._is_inbox:
                 with last as pointer:
-                    check(load_agents().dist_agent_finish(pointer, b"", 0))
+                    check(load().dist_agent_finish(pointer, b"", 0))
         finally:
             last.close()
 

@@ -16,7 +16,7 @@ from ringroad import helpers, wakeups
 from ringroad.arguments import ms_until, seconds_until
 from ringroad.errors import AGENT_TIMEOUT, agent_error
 from ringroad.handles import Handle, Received, check
-from ringroad.library import load_agents
+from ringroad.library import load
 from ringroad.waiting import SLICE
 
 T = typing.TypeVar("T")
@@ -33,7 +33,7 @@ def receive(agent: Handle, source: Handle, deadline: float) -> Received | None:
     if (unread := source.unread) and not source.is_closed:
         source.unread = None
         return unread
-    library = load_agents()
+    library = load()
     longest = SLICE if helpers.is_main_thread() else math.inf  # only that one handles Ctrl-C
 
     def wait(pointer: ctypes.c_void_p) -> int:
@@ -132,7 +132,7 @@ class TaskWaiter(Waiter):
         return future.result()
 
     def _too_late(self) -> Exception:
-        return agent_error(load_agents(), AGENT_TIMEOUT,
+        return agent_error(load(), AGENT_TIMEOUT,
                            "earlier requests of this agent still wait for the cluster, so this one "
                            "was not sent; next: ringroad cluster status")
 

@@ -23,7 +23,7 @@ from ctypes import c_char_p, c_int, c_size_t, c_void_p
 from ringroad.arguments import seconds_until
 from ringroad.errors import Closed
 from ringroad.handles import Handle
-from ringroad.library import Library, declare, load_agents
+from ringroad.library import Library, declare, load
 from ringroad.waiting import Renewed
 
 _NUMBER = struct.Struct("I")
@@ -110,7 +110,7 @@ class _Notifier(Renewed):
 
     async def until_ready(self, source: Handle, deadline: float) -> None:
         """Returns when the source has a message, ends or is closed. It may return earlier."""
-        libc, notify, wakeup = _libc(), load_agents().dist_agent_notify, Wakeup()
+        libc, notify, wakeup = _libc(), load().dist_agent_notify, Wakeup()
         number = self._borrow()
         stream = self._streams[number]
         self._wakeups[number] = source.on_close = wakeup

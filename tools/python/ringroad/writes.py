@@ -13,8 +13,7 @@ from ringroad.arguments import (KINDS, Data, Kind, bytes_of, count_of, deadline_
                                 name_of, text_of, timeout_ms)
 from ringroad.errors import AgentError, Full, NotFound, NotLast, agent_error
 from ringroad.handles import Handle, check, message_at
-from ringroad.library import (AgentBytes, AgentPost, AgentWrite, AgentWritten, has, later,
-                              load_agents)
+from ringroad.library import AgentBytes, AgentPost, AgentWrite, AgentWritten, load
 from ringroad.waiters import THREAD, Waiter
 
 _IF_LAST = 2  # of a post's flags
@@ -42,7 +41,7 @@ async def _await_receipt(waiter: Waiter, agent: Handle, source: Handle) -> _Rece
             message, why = message_at(pointer)
             code = message.error
             return _Receipt(message.id, message.position,
-                            agent_error(load_agents(), code, text_of(why)) if code else None)
+                            agent_error(load(), code, text_of(why)) if code else None)
 
 
 class StreamWrite:
@@ -58,7 +57,7 @@ class StreamWrite:
             *(AgentBytes(copy, len(copy)) for copy in self._copies))
 
     async def perform(self, waiter: Waiter) -> Written:
-        if waiter is THREAD or not has("dist_agent_begin_write"):
+        if waiter is THREAD:
             return await waiter.call_long(self._block)
         return await self.end(waiter, self.begin())
 
@@ -67,8 +66,6 @@ class StreamWrite:
 
         `live_topics` were live at their last publish, which saves trying to begin a write.
         """
-        if not has("dist_agent_begin_write"):
-            return await self.perform(waiter)
         if self._name not in live_topics:
             if (kept := await self._publish_if_kept(waiter)) is not None:
                 return kept
@@ -85,7 +82,7 @@ class StreamWrite:
         """Does not wait. Pass the result to end()."""
         with self._results or contextlib.nullcontext() as results:
             return self._agent.source(
-                "receipt", later("dist_agent_begin_write"), KINDS.index(self._kind), self._name,
+                "receipt", load().dist_agent_begin_write, KINDS.index(self._kind), self._name,
                 self._entries, len(self._entries), results, self._options, ms_until(self._deadline))
 
     async def end(self, waiter: Waiter, begun: Handle) -> Written:
@@ -100,7 +97,7 @@ class StreamWrite:
         if (written := await self._publish_if_known(waiter)) is not None:
             return written
         await waiter.call(
-            lambda: self._agent.call(load_agents().dist_agent_publish_with, self._name, None, 0,
+            lambda: self._agent.call(load().dist_agent_publish_with, self._name, None, 0,
                                      None, ms_until(self._deadline), None), self._deadline)
         return await self._publish_if_known(waiter)
 
@@ -113,7 +110,7 @@ class StreamWrite:
             return None
 
     def _block(self) -> Written:
-        library, written = load_agents(), AgentWritten()
+        library, written = load(), AgentWritten()
         entries, timeout = (self._entries, len(self._entries)), ms_until(self._deadline)
         with self._agent as agent, self._results or contextlib.nullcontext() as results:
             if self._kind == "topic":
@@ -141,7 +138,7 @@ class StreamWrite:
 async def write_if_last(waiter: Waiter, agent: Handle, topic: str, last: int, event: Data,
                         timeout: float | None) -> int:
     """Returns the event's position."""
-    library, data, deadline = load_agents(), bytes_of(event), deadline_in(timeout)
+    library, data, deadline = load(), bytes_of(event), deadline_in(timeout)
     post = AgentPost(flags=_IF_LAST, name=name_of(topic), data=AgentBytes(data, len(data)),
                      last=count_of(last, "last", 1 << 60, least=0))
     patience_ms = timeout_ms(timeout)
