@@ -1,6 +1,5 @@
 """The figures named program.*: what users' programs get, next to a peer with the same work."""
 import dataclasses
-import os
 import typing
 
 import measure
@@ -10,7 +9,6 @@ from measure import Context, Figure
 from topologies import Opener, deployed, one_host, peer, ringroad, veth, veth_without_offload
 from user_programs import Load, sampler
 
-GENERATOR_RELEASE = "b5550bf2"  # the last one whose generator ran inside the io loop
 HEADLINE_RATE, HEADLINE_P99_NS = 4.2e6, 250_000.0
 TRIP = Load(("pong", "ping"), "p50_ns")
 Sampler = typing.Callable[[Context], float]
@@ -58,19 +56,13 @@ def embedded(size: int) -> Figure:
     name = f"program.embedded.{size}B"
 
     def generator(context: Context) -> float:
-        build = f"{context.build_dir}/compat/{GENERATOR_RELEASE}/build"
-        if not os.path.isdir(build):
-            raise measure.NotMeasured(
-                f"not built: tests/compat/run --build-old --release {GENERATOR_RELEASE}")
         rate = measure.pick(node_pair.inline_pair(
-            dataclasses.replace(context, build_dir=build), "run", ["--size", size, "--rate", "max"],
-            sealed=True, both=("--verify", "full")), "msgs_per_s")
+            context, "run", ["--size", size, "--rate", "max"], sealed=True,
+            both=("--verify", "full")), "msgs_per_s")
         context.baseline_notes[name] = f"theirs: two CPUs poll, {2e9 / rate:,.0f} ns of CPU each"
         return rate
 
-    return figure(name, stream(size), EMBEDDED,
-                  f"the generator inside the io loop of {GENERATOR_RELEASE}, encrypted", generator,
-                  0.8)
+    return figure(name, stream(size), EMBEDDED, "ringroad-gen --inline, encrypted", generator, 0)
 
 
 def headline(name: str, size: int, ours: System) -> Figure:

@@ -248,7 +248,6 @@ def main():
     parser.add_argument("suites", nargs="*", help="or tests by name; default: all suites")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)))
     parser.add_argument("--timeout-multiplier", type=int, default=1)
-    parser.add_argument("--skip-unchanged", action="store_true", help="has no effect")
     parser.add_argument("--needs", action="store_true",
                         help="only print what ninja has to build for them")
     arguments = parser.parse_args()

@@ -53,7 +53,7 @@ def await_issuers(deployment: Deployment, besides: int = 0) -> None:
 
     def are_ready() -> bool:
         found = members.call(deployment, "cluster.members")["members"]
-        states = {one["node_id"]: one.get("can_issue") for one in found}
+        states = {one["node_id"]: one["can_issue"] for one in found}
         running = members.running_nodes(deployment)
         is_hopeless = all(states.get(node) is False for node in running)
         return is_hopeless or all(states.get(node) for node in voters & running)

@@ -93,7 +93,6 @@ def take_place(deployment: Deployment) -> None:
                 os.path.islink(runtime) or not is_own(runtime)):
             raise Failed(f"{runtime}: is not yours", "export RINGROAD_RUNTIME_DIR=$HOME/ringroad")
         os.makedirs(directory, exist_ok=True)
-        places.put_signs(runtime, deployment.nodes)
     except OSError:
         raise Failed(f"{directory}: cannot be made", "choose another --directory") from None
     draft = f"{directory}/deployment.{os.getpid()}"

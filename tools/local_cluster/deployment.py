@@ -149,7 +149,8 @@ class Deployment:
             self.cluster_size = int(found["cluster_size"])
             self.with_control, self.made_directory, self.made_sockets = (
                 flags[found[key]] for key in ("with_control", "made_directory", "made_sockets"))
-            self.plain = flags[found.get("plain", "true")]  # as deployments of release 0.1.0 are
+            # A stored marker may lack the keys below.
+            self.plain = flags[found.get("plain", "true")]
             self.fabric = found.get("fabric", "memif")
             self.byzantine = flags[found.get("byzantine", "false")]
             for key in ("pages_before", "pages_after", "authority", "card", "card_address", "data"):

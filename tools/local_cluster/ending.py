@@ -13,7 +13,7 @@ import re
 import shutil
 import typing
 
-from local_cluster import cards, installing, machine, places, sockets, traces, units
+from local_cluster import cards, installing, machine, sockets, traces, units
 from local_cluster.console import say, warn
 from local_cluster.deployment import FOLDERS, JOIN_KEY, Deployment
 from local_cluster.process import HALTED, TRACED, Process
@@ -149,7 +149,6 @@ def remove_folders(deployment: Deployment) -> None:
             os.rmdir(deployment.directory)
         except OSError:
             warn(f"{deployment.directory}: left there, it holds files of somebody else")
-    places.remove_signs(deployment.sockets, deployment.nodes)
     if deployment.made_sockets:
         with contextlib.suppress(OSError):
             os.rmdir(deployment.sockets)

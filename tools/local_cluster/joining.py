@@ -327,9 +327,6 @@ def _fetch_certificate(deployment: Deployment, token: Token, options: Options) -
             return dict(_ask_inviter(deployment, token, "--certificate", "--replace",
                                      str(options["--replace"]))["cluster"])
         except CliFailed as failed:
-            if "unknown key" in str(failed):
-                raise Failed("the inviting node runs a release without --replace",
-                             "upgrade it first") from None
             if failed.cli_code == CliFailed.DENIED:
                 raise
             failures.append(failed)
@@ -376,8 +373,8 @@ def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port
 
 
 def _settings_for(cluster: Json, mtu: int, zone: str) -> Json:
-    """The shared settings, and what they require of this node. Release 0.4.0 sends none."""
-    settings = copy.deepcopy(cluster.get("settings", {}))
+    """The shared settings, and what they require of this node."""
+    settings: Json = copy.deepcopy(cluster["settings"])
     limits = settings.get("limits", {})
     if "held_frames" in limits and mtu < cluster["mtu"]:
         # Smaller packets split the longest message into more frames.

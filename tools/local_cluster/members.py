@@ -202,7 +202,7 @@ def issuers(deployment: Deployment) -> set[int]:
     found = call(deployment, "cluster.members")["members"]
     # The link to a node that has just stopped is still up for a moment.
     return running_nodes(deployment) & {one["node_id"] for one in found
-                                        if one.get("can_issue") and one.get("gossip") != "left"}
+                                        if one["can_issue"] and one["gossip"] != "left"}
 
 
 def revoke_self(deployment: Deployment) -> None:
@@ -219,15 +219,13 @@ def revoke_self(deployment: Deployment) -> None:
              "keeps its access: no node with the cluster's authority has confirmed it",
              f"on a machine that can issue certificates: ringroad cluster remove {node} --revoke")
         return
-    if roots := answer.get("other_roots"):
+    if roots := answer["other_roots"]:
         warn(f"the cluster also trusts another CA ({roots[0]}), so a certificate that node {node} "
              "has from it still works",
              "finish replacing the CA, so that ca.pem has only the new one on all nodes")
     if linked:
         warn(f"these nodes still accept the certificate of node {node}: "
-             + ", ".join(map(str, linked)),
-             "start their control processes, or copy crl.pem to them if they run release 0.4.0 or "
-             "earlier")
+             + ", ".join(map(str, linked)), "start their control processes")
 
 
 def say_tolerance(cluster: str, status: Json, running: set[int]) -> None:

@@ -18,7 +18,7 @@
 #                             node's files. Prints the paths whose owner it may not change. Also
 #                             for init and join, as is the next one
 #   check-links               fails if the node's user has put a link where root reads or writes
-#   migrate OLD NEW           stops a node of release 0.4.0, and moves it and its log to that layout
+#   migrate OLD NEW           stops a node that runs as root, and gives it and its log that layout
 #   linger                    fails unless the user's systemd runs, and outlasts the login. Also for
 #                             init and join
 #   manager                   what a node without units lacks: a supervisor, or lingering
@@ -35,7 +35,7 @@ user_units=${HOME:-}/.config/systemd/user
 has_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
 if has_systemd; then umask 022; fi  # the node's user has to pass through its directories
 is_system() { [ -L "$directory/node.json" ]; }
-# Release 0.4.0 wrote them.
+# They run as root, until migrate() replaces them.
 has_old_units() { grep -qsF "append:$directory/logs/" "$units/ringroad-node-$node-"*.service; }
 is_user_under_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" != 0 ]; }
 scope=--system
@@ -200,6 +200,7 @@ check_free() { # PATH
   fi
 }
 
+# For a node of release 0.4.0. migration.py does the same for a node of init or join.
 # Copies first, and removes the old files last, so it can be run again after an interruption.
 migrate() { # OLD NEW
   check_links

@@ -1,4 +1,4 @@
-"""Where the deployments and sockets of a user are, also those that earlier releases made.
+"""Where the deployments and sockets of a user are.
 
 The programs follow the same rule, in dataplane/host/socket_path.{h,cc}. It takes nothing from the
 session, so cron, su and sudo lead to the same folders.
@@ -6,12 +6,10 @@ session, so cron, su and sudo lead to the same folders.
 from __future__ import annotations
 
 import contextlib
-import glob
 import hashlib
 import os
 import pathlib
 import pwd
-import typing
 
 SYSTEM = "/run/ringroad"  # nodes that systemd starts have it
 SYSTEM_NODE = "/var/lib/ringroad-deploy"  # has the marker of root's init or join under systemd
@@ -91,47 +89,11 @@ def owner_of(path: str) -> int | None:
     return None
 
 
-def _sign() -> str:
-    """Where programs with a library of the first releases look for a user's nodes."""
-    session = _from_environment("XDG_RUNTIME_DIR")
-    return f"{session}/ringroad" if session else f"/tmp/ringroad-{os.getuid()}"
-
-
-def _system_signs(directory: str, nodes: typing.Iterable[int]) -> dict[str, str]:
-    """Such programs look only in /run/ringroad if they may write there, as root's may."""
-    names = [f"node-{node}{end}.sock" for node in nodes for end in ("", "-control")]
-    return {f"{SYSTEM}/{name}": f"{directory}/{name}" for name in names}
-
-
-def put_signs(directory: str, nodes: typing.Iterable[int]) -> None:
-    """Leads those programs to the user's own directory. Nodes of the system go first: they get no
-    signs beside them, and one that starts later replaces its own."""
-    if directory != user_directory(os.getuid()):
-        return
-    signs = {_sign(): directory}
-    if not glob.glob(f"{SYSTEM}/node-*.sock"):
-        signs.update(_system_signs(directory, nodes))
-    for sign, target in signs.items():
-        with contextlib.suppress(OSError):
-            os.symlink(target, sign)
-
-
-def remove_signs(directory: str, nodes: typing.Iterable[int]) -> None:
-    for sign, target in {_sign(): directory, **_system_signs(directory, nodes)}.items():
-        unlink(sign, target)
-
-
 def possible_directories() -> dict[str, int]:
     """Where the programs look for nodes without being told, and whose each folder has to be."""
     if chosen := _from_environment("RINGROAD_RUNTIME_DIR"):
         return {chosen: os.getuid()}
-    session = _from_environment("XDG_RUNTIME_DIR")
-    found: dict[str, int] = {}
-    for user in (os.getuid(), caller()):
-        for path in (user_directory(user), f"/tmp/ringroad-{user}", f"/run/user/{user}/ringroad",
-                     *([f"{session}/ringroad"] if session else [])):
-            found.setdefault(path, user)
-    return found
+    return {user_directory(user): user for user in (os.getuid(), caller())}
 
 
 def known_directories() -> list[str]:

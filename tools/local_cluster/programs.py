@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -30,7 +29,7 @@ class CliFailed(Failed):
 
     def __init__(self, done: subprocess.CompletedProcess[str]) -> None:
         said = " ".join(done.stderr.split()).removeprefix("ringroad: ")
-        text, _, mend = re.sub(r"\bmend(?=: )", "fix", said).partition("fix: ")  # 0.4.0's label
+        text, _, mend = said.partition("fix: ")
         super().__init__(text.rstrip("; ") or f"exit code {done.returncode}", mend)
         self.cli_code = done.returncode
 

@@ -258,7 +258,7 @@ def reconfigure(deployment: Deployment, options: Options) -> int:
     if "--gateway-listen" in options:
         deployment.check_programs(programs.GATEWAY)
         if deployment.manager == units.OLD_UNITS:
-            raise Failed("the units of release 0.4.0 have no gateway",
+            raise Failed("this node's units have no gateway",
                          f"sudo {DEPLOY} migrate{deployment.option}")
         ports = {listen.rpartition(":")[2] for listen in (
             options["--gateway-listen"], deployment.gateway().get("listen", ""))}

@@ -1,8 +1,8 @@
 """Decides when a node may stop: when all other members of consensus are in sync.
 
 A member is in sync if it has a quorum, has caught up, and its files and streams are whole. This
-file reads that from `raft status`, which earlier releases also answer. /syncz also fails on a low
-disk, stalled commits and nodes that disagree; obstacle() reads those from `cluster status`.
+file reads that from `raft status`. /syncz also fails on a low disk, stalled commits and nodes that
+disagree; obstacle() reads those from `cluster status`.
 """
 import typing
 
@@ -32,9 +32,7 @@ def obstacle(status: Json) -> str:
     states = {"up"}
     if {"settings_differ", "commit_stalled"} <= {problem.get("name") for problem in problems}:
         fixed, states = fixed | {"commit_stalled", "leases_still"}, states | {"degraded"}
-    # Earlier releases give restart_needed no name.
-    reasons = [problem["text"] for problem in problems if problem.get("name") not in fixed
-               and " only at a restart of " not in problem["text"]]
+    reasons = [problem["text"] for problem in problems if problem.get("name") not in fixed]
     reasons += [f"node {node['node_id']} is {node['state']}" for node in status.get("nodes", [])
                 if node["state"] not in states]
     return str(reasons[0]) if reasons else "" if status else "a node does not answer"
@@ -83,16 +81,15 @@ def unsynced(ask: AskStatus, nodes: typing.Sequence[int]) -> dict[int, str]:
 def reason_of(status: Json, commit: int) -> str:
     if not status:
         return "does not answer"
-    if status.get("stopped"):
+    if status["stopped"]:
         return "has stopped its consensus"
-    if status.get("files_lost"):
+    if status["files_lost"]:
         return FILES_LOST
-    if status.get("wants_room"):
+    if status["wants_room"]:
         return "has no space for its log"
     if status["leader_id"] is None:
         return "has no quorum"
     behind = max(0, commit - status["applied_index"])
-    if behind > BEHIND_ENTRIES_MAX or (status.get("behind_seconds") or 0) > BEHIND_SECONDS_MAX:
+    if behind > BEHIND_ENTRIES_MAX or (status["behind_seconds"] or 0) > BEHIND_SECONDS_MAX:
         return f"lacks {behind} entries of the log"
-    # Releases without this key have no streams.
-    return "" if status.get("streams_whole", True) else "still verifies or fetches its streams"
+    return "" if status["streams_whole"] else "still verifies or fetches its streams"

@@ -25,7 +25,7 @@ from local_cluster.node_files import Json
 from local_cluster.place import ON_HOST
 from local_cluster.waiting import Failed
 
-# What restarts a node's processes. Release 0.4.0 wrote OLD_UNITS, which run as root.
+# What restarts a node's processes. OLD_UNITS run as root, until migration.py replaces them.
 SYSTEM, USER, SUPERVISOR, OLD_UNITS = "system", "user", "supervisor", "old-units"
 KINDS = ("dataplane", "control", "gateway")
 TEMPLATES = pathlib.Path(ON_HOST).parents[1] / "packaging/systemd"
@@ -271,7 +271,7 @@ class Units:
     def start(self, name: str, waits: bool) -> None:
         """Also enables the unit. If it `waits`, it returns when the process is ready."""
         if self.manager == OLD_UNITS and not self._file_of(name).exists():
-            raise Failed(f"{name}: release 0.4.0 has made no unit for it",
+            raise Failed(f"{name}: has no unit, since the node is not migrated",
                          f"sudo ringroad-deploy migrate --directory {self.directory}")
         done = self._systemctl("enable", "--now", *["--no-block"] * (not waits), self.unit_of(name))
         if done.returncode != 0:

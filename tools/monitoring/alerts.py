@@ -28,7 +28,7 @@ TABLE_USE = ('max by (cluster, exported_cluster, table) (dist_table_used%s / dis
              '* on (job, instance, node) group_left (cluster, exported_cluster) dist_node_info)')
 # The other two tables only pause delivery when they are full.
 REFUSING_TABLES = '{table!~"running_jobs|unacknowledged"}'
-DISAGREEMENTS = "other_history|earlier_release|two_leaders|state_differs|streams_differ"
+DISAGREEMENTS = "other_history|two_leaders|state_differs|streams_differ"
 
 ALERTS = (
     Alert("RingroadControlDown", f"({TARGETS}) == 0", "1m",
@@ -91,8 +91,7 @@ ALERTS = (
     Alert("RingroadNodesDisagree", f'dist_problem{{problem=~"{DISAGREEMENTS}"}} == 1', "0s",
           "Members have different histories, leaders or data, so answers depend on the node.",
           "ringroad cluster status names the nodes and the fix",
-          "stop the odd node and replace its data, or upgrade it if it runs an earlier release",
-          "page"),
+          "stop the odd node and replace its data", "page"),
     Alert("RingroadCommitsStalled", 'dist_problem{problem="commit_stalled"} == 1', "10s",
           "Writes on this member do not commit.",
           "ringroad cluster status; ringroad raft status on the leader",

@@ -256,7 +256,7 @@ def test_a_plain_list_grows_and_never_founds_again(scene):
         hosts.list_plainly(1)
         hosts.deploy()
         hosts.ask(1, "registry", "put", "first", "key")
-        os.unlink(f"{hosts.place(1)}/first-members")  # earlier releases kept no such record
+        os.unlink(f"{hosts.place(1)}/first-members")  # a stored node may have no such record
         hosts.list_plainly(3)
         hosts.daemons[1].kill()
         assert "none is founded" in hosts.deploy(code=1).text()

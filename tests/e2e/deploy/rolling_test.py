@@ -19,7 +19,8 @@ from local_cluster.waiting import Failed  # noqa: E402  pylint: disable=wrong-im
 ELECTION_MS = 5000
 WAIT_MS_MAX = 4000  # of a write, from its first attempt to the answer
 IN_SYNC = {"leader_id": 1, "commit_index": 5000, "applied_index": 5000, "voters": [1, 2],
-           "learners": [3]}
+           "learners": [3], "stopped": None, "files_lost": False, "wants_room": False,
+           "behind_seconds": None, "streams_whole": True}
 
 
 def roll(third, is_forced=False):
@@ -73,7 +74,7 @@ def test_a_member_that_has_lost_files_does_not_stop_either(_):
 def test_only_problems_that_a_restart_does_not_end_stop_it(_):
     deployment = mock.MagicMock(nodes=[1], patience=0, dry_run=False)
     differs = {"name": "settings_differ", "text": "/rights differs between the nodes"}
-    waits = {"text": "node 1: /cpu/io changes only at a restart of ringroad-dataplane"}
+    waits = {"name": "restart_needed", "text": "node 1: /cpu/io changes only at a restart"}
     for problems, is_stopped in (([differs, waits], False), ([differs, {"text": "down"}], True),
                                  ([], True)):
         with mock.patch.multiple(rolling, has_cli=lambda _: True,

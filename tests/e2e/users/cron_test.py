@@ -9,7 +9,6 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from person import WAYS, Person
 import harness
-from deployment import end_all, fake_tree
 from local_cluster.programs import GENERATOR
 
 CLIENT = os.path.join(harness.TREE, "tools", "python")
@@ -51,17 +50,6 @@ def under_sudo_the_running_nodes_of_the_system_go_first(person: Person) -> None:
     person.run("sudo", "rm", "-r", "/run/ringroad/node-7-control.sock", "/var/tmp/ringroad-0")
 
 
-def earlier_libraries_of_root_are_led_to_its_nodes(person: Person) -> None:
-    """They look only in /run/ringroad, which is the test's own by now."""
-    person.scene.at_end.callback(end_all, person.scene)
-    person.deploy("deploy", "--build", fake_tree(person.scene), way="sudo")
-    try:
-        person.run("sudo", "test", "-S", "/run/ringroad/node-1-control.sock")
-    finally:
-        person.deploy("destroy", way="sudo")
-    assert person.run("sudo", "ls", "/run/ringroad").out == []
-
-
 def test_a_cluster_is_found_by_its_user_from_everywhere(scene: harness.Scene) -> None:
     person = Person(scene)
     shown = person.deploy("deploy")
@@ -89,7 +77,6 @@ def test_a_cluster_is_found_by_its_user_from_everywhere(scene: harness.Scene) ->
     assert f"status --directory {place}/deployment" in said and "--cluster-size" not in said, said
     person.deploy("destroy", way="cron")
     assert not person.processes() and not os.listdir(person.tmp)
-    earlier_libraries_of_root_are_led_to_its_nodes(person)
 
 
 def test_programs_name_the_folder_of_a_cluster_that_is_elsewhere(scene: harness.Scene) -> None:

@@ -15,11 +15,11 @@ import harness
 TIDY = "q /var/tmp 1777 root root 0\n"
 
 
-def test_where_logout_removed_the_folder_the_processes_are_shown_and_ended(
+def test_where_a_cleaner_removed_the_folder_the_processes_are_shown_and_ended(
         scene: harness.Scene) -> None:
     person = Person(scene)
-    place = f"{person.session}/ringroad"  # as earlier releases chose it
-    person.deploy("deploy", variables=(f"RINGROAD_RUNTIME_DIR={place}",))
+    place = f"{person.tmp}/ringroad-{person.id}"
+    person.deploy("deploy")
     assert "1 node" in person.deploy("status").text()
     assert person.ask("node", "show").code == 0
     before = len(person.processes())
