@@ -1,4 +1,4 @@
-"""A program for the Python client of b5550bf2. It leaves work unfinished, or resumes that work.
+"""Leaves unfinished work in topics, queues and inboxes, or resumes that work.
 
   agent_client.py write|resume NODE BATCH
 

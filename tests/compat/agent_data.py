@@ -1,25 +1,12 @@
 """The data of agents: topics, followers, inboxes, jobs in each state, results and notes.
 
-Leases and retention run on the cluster's clock, which stands still in a stored folder.
-The Python client has no kept results, so `ringroad mcp` submits those jobs.
+Kept results, which outlast their submitter, come from jobs that `ringroad mcp` submits.
 """
-import os
-import sys
-
 import released  # also finds the modules below
 from harness import Program, Scene, wait
 from model import LONG, Model, foreign, id_in
 
-
-def start_client(scene: Scene, verb: str, node: int, batch: str,
-                 script: str = "agent_client.py") -> Program:
-    return scene.start(verb, sys.executable, os.path.join(released.HERE, script), verb, node, batch,
-                       prefix=released.python_client(scene))
-
-
-def run_job_client(scene: Scene, verb: str, node: int, batch: str) -> None:
-    client = start_client(scene, verb, node, batch, "job_client.py")
-    assert client.finish(120) == 0, client.tail()
+CLIENTS = {"job_client.py": 4, "result_client.py": 7}  # with the cluster level that each needs
 
 
 def finish_job(scene: Scene, node: int, queue: str, text: str) -> None:
@@ -39,7 +26,9 @@ def leave(model: Model) -> None:
 
 def write(scene: Scene, node: int, batch: str) -> Program:
     """Returns the worker that holds the claimed job. Kill it before `resume`."""
-    worker = start_client(scene, "write", node, batch)
+    for script in CLIENTS:
+        released.run_client(scene, script, "write", node, batch)
+    worker = released.start_client(scene, "agent_client.py", "write", node, batch)
     worker.wait_for("holding")
     submitter = Model(scene, f"{batch}.submitter", node)
     submitter.use("write_note", name=batch, text="remember")
@@ -50,10 +39,10 @@ def write(scene: Scene, node: int, batch: str) -> Program:
     return worker
 
 
-def resume(scene: Scene, node: int, batch: str) -> None:
-    """Checks all that `write` left, and finishes the work."""
-    client = start_client(scene, "resume", node, batch)
-    assert client.finish(120) == 0, client.tail()
+def resume(scene: Scene, node: int, batch: str, level: int = released.LATEST.level) -> None:
+    """Checks all that `write` left at that cluster level, and finishes the work."""
+    for script in (*(one for one in CLIENTS if CLIENTS[one] <= level), "agent_client.py"):
+        released.run_client(scene, script, "resume", node, batch)
     finish_job(scene, node, f"{batch}.after", "after")
     submitter, results = Model(scene, f"{batch}.submitter", node), []
     while len(results) < 2:

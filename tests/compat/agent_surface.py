@@ -1,4 +1,4 @@
-"""Collects the names that surface.py's cluster does not show, for releases with agents:
+"""Collects the names that surface.py's cluster does not show:
 
   json     a key that an agent command prints, or a command on a Byzantine node
   metric   of streams and of the Byzantine mode
@@ -7,9 +7,7 @@
   route    of the control process
 """
 import contextlib
-import os
 import re
-import sys
 import typing
 
 import agent_data
@@ -27,7 +25,8 @@ COMMANDS = ("topic declare t", "topic publish t x", "topic publish t y --if-last
             "queue submit q x", "queue list", "queue list --inbox", "queue take q --count 1",
             "queue dead a.jobs", "queue remove q", "agent list", "agent call echo x",
             "queue submit echo x --wait", "registry session list", "registry lease list",
-            "consensus status", "consensus log", "cluster losses", "queue resubmit a.jobs")
+            "consensus status", "consensus log", "cluster losses", "queue jobs a.jobs --dead",
+            "queue resubmit a.jobs", "queue pause a.jobs", "queue resume a.jobs")
 ECHO = ("import ringroad; me = ringroad.Agent('echoer', 1, lease=60, timeout=60); "
         "me.serve('echo')(lambda request: request.data); print('ready', flush=True); me.wait()")
 ROUTES = ("/", "/page", "/page.json", "/metrics", "/healthz", "/readyz")
@@ -80,18 +79,17 @@ def mcp(scene: Scene) -> typing.Iterator[str]:
 
 
 def of_agents(scene: Scene) -> typing.Iterator[str]:
-    python = [*released.python_client(scene), sys.executable]
-    listed = scene.run(*python, os.path.join(released.HERE, "python_names.py"))
-    assert listed.code == 0, listed.tail()
-    yield from listed.out
+    yield from released.run_client(scene, "python_names.py").out
     cluster = members.create(scene, [1])
     scene.at_end.callback(agent_data.write(scene, 1, "a").kill)
-    scene.at_end.callback(scene.start_ready("echo", [*python, "-c", ECHO]).kill)
+    scene.at_end.callback(scene.start_ready("echo", [*released.python(scene), "-c", ECHO]).kill)
     scene.control(cluster.configs[1])  # last, so that its first metrics have all kinds of streams
     for words in COMMANDS:
         yield from printed(scene, words)
     job = cluster.ask(1, "queue", "submit", "later", "x", "--delay", 3600)["first_id"]
-    for words in (f"queue inspect later {job}", f"queue cancel later {job}",
+    done = cluster.ask(1, "queue", "submit", "echo", "x")["first_id"]
+    for words in (f"queue inspect later {job}", "queue jobs later", f"queue cancel later {job}",
+                  f"queue result echo {done} --wait",
                   f"cluster backup {scene.path('backup')}"):
         yield from printed(scene, words)
     yield from mcp(scene)

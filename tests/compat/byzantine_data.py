@@ -2,7 +2,6 @@
 
 The folders hold signing keys that were made for this test. Unlike certificates, they never expire.
 """
-import contextlib
 import typing
 
 from members import Members  # also finds harness
@@ -22,14 +21,11 @@ def write(members: Members, node: int, batch: str) -> None:
                   f"cas {batch}.color green --if-value red", f"put {batch}.gone soon",
                   f"delete {batch}.gone"):
         members.ask(node, "registry", *words.split())
-    with contextlib.closing(members.ordered_log(node)) as log:
-        log.append(batch.encode())
+    members.ordered_log(node, batch)
 
 
 def contents(members: Members, node: int) -> dict[str, list[typing.Any]]:
-    keys = members.keys(node)
-    with contextlib.closing(members.ordered_log(node)) as log:
-        return {"entries": [list(one) for one in log.read(100)], "keys": keys}
+    return {"keys": members.keys(node), "entries": members.ordered_log(node)}
 
 
 def write_and_compare(members: Members, batch: str, nodes: typing.Sequence[int]) -> None:

@@ -6,7 +6,6 @@ import sys
 
 import agent_data
 import byzantine_data
-import cpp_programs
 import gateway_data
 import joined_data
 import members
@@ -17,11 +16,11 @@ from released import BATCHES, Release
 
 def agents_resume_their_work(release: Release, scene: Scene) -> None:
     release.unpack("agents", scene.directory)
+    if release.level >= 7:  # the time since the recording would count toward age limits
+        scene.environment.update(released.clock_environment(scene, scene.directory))
     cluster = members.Members(scene, [1])
     for batch in BATCHES:
-        if release.has_level_4:
-            agent_data.run_job_client(scene, "resume", 1, batch)
-        agent_data.resume(scene, 1, batch)
+        agent_data.resume(scene, 1, batch, release.level)
     cluster.force_snapshots()
     cluster.restart(1, scene)
     topics = cluster.ask(1, "topic", "list")["topics"]
@@ -33,7 +32,7 @@ def nats_clients_resume_their_work(release: Release, scene: Scene) -> None:
     release.unpack("gateway", scene.directory)
     cluster = members.Members(scene, [1])
     for batch in BATCHES:
-        gateway_data.resume(cluster.connect(1), batch, release.has_level_4)
+        gateway_data.resume(cluster.connect(1), batch, release.level)
     cluster.stop(1)
 
 
@@ -65,28 +64,24 @@ def a_cluster_backup_is_restored(release: Release, scene: Scene) -> None:
                          "1,2,3", scene.path("cluster.backup"), scene.path(f"log-{node}"))
         assert done.code == 0, done.tail()
     cluster = members.Members(scene, (1, 2, 3))
-    agent_data.run_job_client(scene, "resume", 1, "agents")
-    agent_data.resume(scene, 2, "agents")
-    gateway_data.resume(cluster.connect(3), "gateway", at_level_4=True)
+    agent_data.resume(scene, 2, "agents", release.level)
+    gateway_data.resume(cluster.connect(3), "gateway", release.level)
 
 
 def joined_machines_start_and_admit_another(release: Release, scene: Scene) -> None:
     release.unpack("joined", scene.path("saved"))
-    joined_data.resume(joined_data.load(scene, scene.path("saved")))
+    joined_data.resume(joined_data.load(scene, scene.path("saved")), release.has_issuers)
 
 
-def the_cpp_program_passes(release: Release, scene: Scene) -> None:
-    cpp_programs.run(release, scene, scene)
-
-
-WITH_AGENTS = (agents_resume_their_work, nats_clients_resume_their_work, byzantine_voters_resume,
-               a_backup_is_restored)
-WITH_LEVEL_4 = (a_cluster_backup_is_restored, joined_machines_start_and_admit_another,
-                the_cpp_program_passes)
+# With the archive that each one opens.
+CHECKS = {agents_resume_their_work: "agents", nats_clients_resume_their_work: "gateway",
+          byzantine_voters_resume: "byzantine", a_backup_is_restored: "byzantine",
+          a_cluster_backup_is_restored: "backup",
+          joined_machines_start_and_admit_another: "joined"}
 
 if __name__ == "__main__":
     globals().update({
         f"test_{check.__name__}_from_{release.commit}": functools.partial(check, release)
         for release in released.RELEASES
-        for check in WITH_AGENTS * release.has_agents + WITH_LEVEL_4 * release.has_level_4})
+        for check, archive in CHECKS.items() if release.has_archive(archive)})
     main(sys.modules[__name__])

@@ -116,15 +116,15 @@ def resume_bucket(wire: Wire, batch: str) -> None:
     assert get("color").data == b"blue"
 
 
-def resume(wire: Wire, batch: str, at_level_4: bool = False) -> None:
+def resume(wire: Wire, batch: str, level: int = released.LATEST.level) -> None:
     """Checks all that `write` left, and finishes the work. The writing gateway must have ended.
-    If it wrote `at_level_4`, its unacknowledged job is still in flight, and is given back here."""
+    From cluster level 4 on, its unacknowledged job is still in flight, and is given back here."""
     for name, config in streams(batch).items():
         expect(api(wire, f"STREAM.INFO.{name}"), config=config)
     for name, config in consumers(batch).items():
         expect(api(wire, f"CONSUMER.INFO.{name}.reader"), config=config)
     resume_stream(wire, batch)
-    if at_level_4:
+    if level >= 4:
         expect(api(wire, f"CONSUMER.INFO.{batch}-work.reader"), num_ack_pending=1, num_pending=1)
         wire.request(f"$JS.ACK.{batch}-work.reader.1.2.2.1.0", "-NAK")
     assert store(wire, f"{batch}-work", "new") == 5

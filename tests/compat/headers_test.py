@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Compiles the public headers as C and as C++, and compares them with those of each release:
+"""Compiles the public headers as C and as C++, and compares them with those of the latest release:
 the values of constants, the size and the members of structs, and the prototypes of functions.
-Compiles the C++ program of each release that has one.
+Compiles that release's programs with all warnings.
 
 The arguments are the C and the C++ compiler.
 """
@@ -65,6 +65,9 @@ def main(c_compiler: str, cxx_compiler: str) -> int:
     for commit, path in stored("functions.txt"):
         tap.case(f"every function has its prototype of {commit}",
                  compile_source(c_compiler, "c", "c11", redeclarations(path)).splitlines())
+    for commit, path in stored("program.c"):
+        tap.case(f"the C program of {commit} compiles",
+                 compile_source(c_compiler, "c", "gnu11", f'#include "{path}"\n').splitlines())
     for commit, path in stored("program.cc"):
         tap.case(f"the C++ program of {commit} compiles",
                  compile_source(cxx_compiler, "c++", "c++20", f'#include "{path}"\n').splitlines())

@@ -1,5 +1,5 @@
-"""A program for the Python client of 70cdecfa. It leaves the state that cluster level 4 added, or
-checks it: delays, retries, idempotency keys, dead letters with ids, and a consumer group.
+"""Leaves the state that cluster level 4 added, or checks it: delays, retries, idempotency keys,
+dead letters with ids, and a consumer group.
 
   job_client.py write|resume NODE BATCH
 

@@ -6,8 +6,6 @@ user's id and the paths of the programs are variables in the stored files.
 import os
 import pathlib
 import shutil
-import struct
-import time
 
 import released  # also finds the modules below
 from harness import TREE
@@ -23,6 +21,8 @@ def create(scene):
     first.run("ringroad-deploy init --name joined")
     for machine in others:
         machine.join(first.invite())
+    for machine in others:
+        machine.eventually("test -s $DIR/tls/ca/ca.key")  # its issuing key
     first.run("ringroad registry put color green --timeout 60; ringroad queue submit kept before")
     return machines
 
@@ -53,17 +53,13 @@ def save(machines, folder):
                         ignore=shutil.ignore_patterns("*-dataplane.log", "*-control.log", "dpdk"))
         names = variables(machine, released.source_of(machine.scene.build))
         replace_texts(f"{folder}/{node}", [(text, name) for name, text in names.items()])
-    pathlib.Path(folder, "time").write_text(f"{time.time():.0f}\n")
+    released.save_time(folder)
 
 
 def load(scene, folder):
     """Returns running machines with the saved directories."""
     network = Network(scene)
-    seconds = int(pathlib.Path(folder, "time").read_text()) + 60 - int(time.time())
-    pathlib.Path(scene.path("clock")).write_bytes(struct.pack("q", seconds))
-    network.environment += [
-        f"TEST_CLOCK={scene.path('clock')}",
-        f"LD_PRELOAD={os.path.abspath(scene.program('tests/e2e/field/libwall_clock.so'))}"]
+    network.environment += map("=".join, released.clock_environment(scene, folder).items())
     machines = [network.add() for _ in IDS]
     for node, machine in zip(IDS, machines):
         sockets = os.path.dirname(machine.folder)
@@ -75,14 +71,14 @@ def load(scene, folder):
     return machines
 
 
-def resume(machines):
-    """The data is there, links are encrypted, and the stored authority admits a new machine."""
+def resume(machines, has_issuers=True):
+    """The data is there, links are encrypted, and a stored issuing key admits a new machine."""
     first, second, third = machines
     assert second.members() == (list(IDS), [])
     assert third.run("ringroad registry get color --timeout 60").out == ["green"]
     assert third.run("ringroad queue take kept -c 1").out == ["before"]
     new = first.network.add()
-    new.join(first.invite())
+    new.join((third if has_issuers else first).invite())
     check_work(new, second)
     new.eventually("ringroad cluster status")
     assert [link["cipher"] for link in new.run("ringroad link show -j").json()["links"]] == [

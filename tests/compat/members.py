@@ -1,10 +1,8 @@
-"""The voters of one cluster, on the folders log-N of a scene. Each can run another build."""
-import contextlib
+"""The nodes of one cluster, on the directories log-N of a scene. Each can run another build."""
 import glob
 import typing
 
 import released  # also finds the modules below
-from first_program import FirstRegistry
 from gateway_scene import OPEN, Wire, connect, held_port
 from harness import Program, Scene, programs, wait
 
@@ -12,28 +10,38 @@ COMPACTION_ENTRIES = 300  # more than one batch of recorded data takes
 
 
 class Members:
-    """Starts all nodes with the scene's build, or with that in `others`. Links are plain, so no
-    certificate can expire."""
+    """Starts all nodes with the scene's build. Those in `outside` take no part in consensus.
+
+    An encrypted cluster gets new certificates, and control processes. Stored data uses plain links,
+    so that no certificate can expire.
+    """
 
     def __init__(self, scene: Scene, ids: typing.Sequence[int], mode: str = "raft",
-                 others: typing.Mapping[int, Scene] | None = None) -> None:
-        self.mode = mode
-        self.scenes = {**dict.fromkeys(ids, scene), **(others or {})}  # each has its node's build
-        self.ports = {node: held_port(scene) for node in ids}
-        self.configs = {node: scene.config(
-            node, ids, gateway={"listen": f"127.0.0.1:{self.ports[node]}", **OPEN},
-            metrics={"listen": "127.0.0.1:0"},
-            consensus={"directory": scene.path(f"log-{node}"), "mode": mode,
-                       "compaction_entries": COMPACTION_ENTRIES})
-            for node in ids}
+                 outside: typing.Sequence[int] = (), is_encrypted: bool = False) -> None:
+        self.mode, self.ids, self.is_encrypted = mode, ids, is_encrypted
+        self.scenes = dict.fromkeys([*ids, *outside], scene)  # each has its node's build
+        self.ports = {node: held_port(scene) for node in self.scenes}
+        self.configs = {node: self._write_config(scene, node) for node in self.scenes}
         self.gateways: dict[int, Program] = {}
-        scene.fabric(max(len(ids), 2))
-        same = [node for node in ids if self.scenes[node] is scene]
-        self.nodes = {node: own.dataplane(self.configs[node])
-                      for node, own in self.scenes.items() if node not in same}
-        self.nodes.update(zip(same, scene.dataplanes(self.configs[node] for node in same)))
-        for node in ids:
+        self.controls: dict[int, Program] = {}
+        scene.fabric(max(len(self.scenes), 2))
+        self.nodes = dict(zip(self.configs, scene.dataplanes(self.configs.values())))
+        if is_encrypted:
+            programs.run(programs.make_certificates(scene.build, scene.path("tls"),
+                                                    len(self.scenes), "ringroad"),
+                         "the certificates cannot be made", "")
+            self.controls.update(zip(self.configs, scene.controls(self.configs.values())))
+        for node in self.scenes:
             self.keys(node)
+
+    def _write_config(self, scene: Scene, node: int) -> str:
+        tls = {"directory": scene.path(f"tls/node-{node}")}
+        consensus = {"directory": scene.path(f"log-{node}"), "mode": self.mode,
+                     "compaction_entries": COMPACTION_ENTRIES}
+        return scene.config(node, self.scenes, metrics={"listen": "127.0.0.1:0"},
+                            gateway={"listen": f"127.0.0.1:{self.ports[node]}", **OPEN},
+                            security={"tls": tls if self.is_encrypted else {"enabled": False}},
+                            consensus=consensus if node in self.ids else None)
 
     def ask(self, node: int, *words: object) -> typing.Any:
         """Returns the JSON of a command of the node's own CLI, which must succeed."""
@@ -43,13 +51,12 @@ class Members:
         """Waits for a quorum, and returns the registry."""
         return list(self.ask(node, "registry", "range")["keys"])
 
-    def ordered_log(self, node: int) -> FirstRegistry:
-        scene = self.scenes[node]
-        return FirstRegistry(scene.program(released.LIBRARY), scene.path(f"node-{node}.sock"))
+    def ordered_log(self, node: int, *appended: str) -> list[list[typing.Any]]:
+        return released.ordered_log(self.scenes[node], node, *appended)
 
-    def connect(self, node: int, scene: Scene | None = None) -> Wire:
-        """Connects to its gateway. It starts on first use, by default in the node's build."""
-        scene = scene or self.scenes[node]
+    def connect(self, node: int) -> Wire:
+        """Connects to its gateway, which starts on first use."""
+        scene = self.scenes[node]
         if node not in self.gateways:
             self.gateways[node] = scene.start_ready(
                 "gateway", programs.node(scene.build, programs.GATEWAY, self.configs[node]))
@@ -57,23 +64,21 @@ class Members:
         return connect(scene, self.ports[node])
 
     def snapshots(self) -> list[set[str]]:
-        return [set(glob.glob(scene.path(f"log-{node}/*.manifest")))
-                for node, scene in self.scenes.items() if self.nodes[node].alive()]
+        return [set(glob.glob(self.scenes[node].path(f"log-{node}/*.manifest")))
+                for node in self.ids if self.nodes[node].alive()]
 
     def _fill_log(self) -> None:
         """Raft counts entries. The Byzantine mode counts bytes in relation to the state's size, so
         it gets a large swap that fails."""
         if self.mode == "raft":
-            with contextlib.closing(self.ordered_log(1)) as log:
-                for _ in range(20):
-                    log.append(b"filler")
+            self.ordered_log(1, *["filler"] * 50)
         else:
             scene = self.scenes[1]
             scene.run(scene.program(programs.CLI), "registry", "cas", "absent", "." * 40_000,
                       "--if-value", "other", "--node", 1)
 
     def force_snapshots(self) -> None:
-        """Writes until each running node has a new snapshot."""
+        """Writes until each running member has a new snapshot."""
         before = self.snapshots()
 
         def fill() -> bool:
@@ -83,25 +88,28 @@ class Members:
         wait(fill, 120, "a snapshot at each node")
 
     def stop(self, node: int) -> None:
-        """Also verifies the folder that the node leaves."""
-        if node in self.gateways:
-            self.gateways.pop(node).end(60)
+        """Also verifies the directory that a member leaves."""
+        for running in self.gateways, self.controls:
+            if node in running:
+                running.pop(node).end(60)
         self.nodes[node].end(60)
-        scene = self.scenes[node]
-        verified = scene.run(scene.program(programs.LOG_TOOL), "verify", scene.path(f"log-{node}"))
-        assert verified.code == 0, verified.tail()
+        if node in self.ids:
+            scene = self.scenes[node]
+            done = scene.run(scene.program(programs.LOG_TOOL), "verify", scene.path(f"log-{node}"))
+            assert done.code == 0, done.tail()
 
     def restart(self, node: int, scene: Scene) -> None:
-        """The node runs that scene's build from now on."""
+        """The node, its gateway and its CLI are of that scene's build from now on."""
         self.stop(node)
         self.scenes[node] = scene
         self.nodes[node] = scene.dataplane(self.configs[node])
+        if self.is_encrypted:
+            self.controls[node] = scene.control(self.configs[node])
         self.keys(node)
 
 
-def create(scene: Scene, ids: typing.Sequence[int],
-           others: typing.Mapping[int, Scene] | None = None) -> Members:
-    """A Raft cluster with empty folders."""
+def create(scene: Scene, ids: typing.Sequence[int], **options: typing.Any) -> Members:
+    """A Raft cluster with empty directories."""
     for node in ids:
         scene.make_log(node, ids)
-    return Members(scene, ids, others=others)
+    return Members(scene, ids, **options)

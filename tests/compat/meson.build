@@ -1,4 +1,4 @@
-# Today's build with files, programs and names of the releases.
+# This build with the stored data of all releases, and the programs and names of the latest one.
 test('compat-headers', find_program('headers_test.py'),
   args: [' '.join(meson.get_compiler('c').cmd_array()), ' '.join(cxx.cmd_array())],
   suite: 'e2e', protocol: 'tap')
@@ -8,7 +8,7 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
     args: ['--build', meson.project_build_root()],
     depends: [client, cluster_exe, control_exe, dataplane_exe, demo_exe, fabric_exe, gen_exe,
               gateway_exe, kernels_tool_exe, log_tool_exe, ringroad_exe, vhost_fabric_exe],
-    suite: 'e2e', protocol: 'tap', timeout: 300, priority: 1)
+    suite: 'e2e', protocol: 'tap', timeout: 600, priority: 1)
   test('compat-data', find_program('data_test.py'), args: ['--build', meson.project_build_root()],
     depends: [client, dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
     suite: 'e2e', protocol: 'tap', timeout: 600, priority: 1)

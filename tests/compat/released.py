@@ -1,16 +1,14 @@
-"""The stored files of a release, and a cluster that runs on them.
-
-Its two nodes are connected by a fabric. Node 1 has the stored consensus log and a control process.
-"""
+"""The stored files of a release, and a cluster that runs on its stored configurations and log."""
 import copy
 import dataclasses
 import json
 import os
+import pathlib
+import struct
 import sys
 import tarfile
+import time
 import typing
-
-from first_program import DELIVERED, FirstProgram
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path += [os.path.join(HERE, "..", folder)
@@ -21,26 +19,17 @@ from local_cluster.program import Program
 
 LIBRARY = "dataplane/client/libringroad.so"
 EMBEDDED_LIBRARY = "dataplane/embedded/libringroad-embedded.so"
-GREETING = 7  # a message type
 NOT_PRINTED = {"$schema", "protocol_version", "cipher_suites"}  # they change nothing
-BATCHES = ("early", "late")  # of recorded data: in the snapshot, and in the log behind it
+BATCHES = ("early", "late")  # of recorded data: in the snapshot, and in the log after it
 
 
 @dataclasses.dataclass(frozen=True)
 class Release:
-    """Its files are in the folder that is named after its commit."""
+    """Its files are in the directory that is named after its commit."""
 
     commit: str
-
-    @property
-    def has_agents(self) -> bool:
-        """And so streams, the gateway, MCP and the Byzantine mode."""
-        return self not in RELEASES[:2]
-
-    @property
-    def has_level_4(self) -> bool:
-        """And so cluster backups, embedded nodes, and init and join."""
-        return self not in RELEASES[:3]
+    level: int  # the cluster level of its data
+    has_issuers: bool = False  # each of its joined machines can issue certificates
 
     def path_of(self, name: str) -> str:
         return os.path.join(HERE, self.commit, name)
@@ -49,13 +38,17 @@ class Release:
         with open(self.path_of(name), encoding="utf-8") as file:
             return json.load(file)
 
+    def has_archive(self, name: str) -> bool:
+        return os.path.exists(self.path_of(f"{name}.tar.xz"))
+
     def unpack(self, name: str, folder: str) -> None:
         with tarfile.open(self.path_of(f"{name}.tar.xz")) as archive:
             archive.extractall(folder)
 
 
-RELEASES = (Release("4811b6c"), Release("e60434e6"), Release("b5550bf2"), Release("70cdecfa"))
-FIRST = RELEASES[0]
+RELEASES = (Release("4811b6c", 1), Release("e60434e6", 1), Release("b5550bf2", 2),
+            Release("70cdecfa", 4), Release("1691918d", 7, has_issuers=True))
+LATEST = RELEASES[-1]  # only this one has lists of names, and programs
 
 
 def differences(stored: typing.Any, printed: typing.Any, path: str = "") -> typing.Iterator[str]:
@@ -70,6 +63,18 @@ def differences(stored: typing.Any, printed: typing.Any, path: str = "") -> typi
         yield f"{path}: {stored!r} became {printed!r}"
 
 
+def save_time(folder: str) -> None:
+    pathlib.Path(folder, "time").write_text(f"{time.time():.0f}\n")
+
+
+def clock_environment(scene: harness.Scene, folder: str) -> dict[str, str]:
+    """Variables that set a program's wall clock to one minute after the directory's saved time."""
+    seconds = int(pathlib.Path(folder, "time").read_text()) + 60 - int(time.time())
+    pathlib.Path(scene.path("clock")).write_bytes(struct.pack("q", seconds))
+    return {"TEST_CLOCK": scene.path("clock"),
+            "LD_PRELOAD": os.path.abspath(scene.program("tests/e2e/field/libwall_clock.so"))}
+
+
 def with_build(scene: harness.Scene, build: str) -> harness.Scene:
     """A view of the scene that starts the programs of another build. Close only the original."""
     view = copy.copy(scene)
@@ -82,10 +87,28 @@ def source_of(build: str) -> str:
         return str(json.load(file)["directories"]["source"])
 
 
-def python_client(scene: harness.Scene) -> list[str]:
-    """The prefix for a command that uses the Python client and the library of the scene's build."""
-    return ["env", f"PYTHONPATH={source_of(scene.build)}/tools/python", "PYTHONDONTWRITEBYTECODE=1",
-            f"LD_LIBRARY_PATH={os.path.dirname(scene.program(LIBRARY))}"]
+def python(scene: harness.Scene, package: harness.Scene | None = None) -> list[str]:
+    """The command of an interpreter with the library and the Python client of the scene's build.
+    `package` is a view of the scene whose Python client it uses instead."""
+    return ["env", f"PYTHONPATH={source_of((package or scene).build)}/tools/python",
+            f"LD_LIBRARY_PATH={os.path.dirname(scene.program(LIBRARY))}", sys.executable, "-B"]
+
+
+def start_client(scene: harness.Scene, script: str, *words: object) -> Program:
+    """Starts a script of this directory."""
+    return scene.start(script, *python(scene), os.path.join(HERE, script), *words)
+
+
+def run_client(scene: harness.Scene, script: str, *words: object) -> Program:
+    """The script must succeed."""
+    client = start_client(scene, script, *words)
+    assert client.finish(180) == 0, f"{script} {words}\n{client.tail()}"
+    return client
+
+
+def ordered_log(scene: harness.Scene, node: int, *appended: str) -> list[list[typing.Any]]:
+    """Appends these entries. Returns the position and text of the log's first entries."""
+    return list(run_client(scene, "log_client.py", node, *appended).json())
 
 
 def ask(scene: harness.Scene, node: int, *words: object) -> Program:
@@ -97,62 +120,25 @@ def ask(scene: harness.Scene, node: int, *words: object) -> Program:
 
 
 class Cluster:
-    """`builds` names the build directory of each node, which is the scene's if not given."""
+    """Two nodes on a fabric. Node 1 has the stored consensus log and a control process."""
 
-    def __init__(self, scene: harness.Scene, release: Release,
-                 builds: typing.Mapping[int, str] | None = None, io_lcores: int = 1) -> None:
-        self.scene, self.release = scene, release
-        self.builds = {1: scene.build, 2: scene.build, **(builds or {})}
+    def __init__(self, scene: harness.Scene, release: Release) -> None:
+        self.scene = scene
         release.unpack("log", scene.path("log"))
-        self.nodes: dict[int, Program] = {}
+        for node in 1, 2:
+            stored = pathlib.Path(release.path_of(f"node-{node}.json")).read_text()
+            pathlib.Path(self.config(node)).write_text(stored.replace("FOLDER", scene.directory))
         scene.fabric(2)
-        for node in self.builds:
-            self._write_config(node, io_lcores)
-            self.start(node)
-        scene.start_ready("control", self._command(1, programs.CONTROL))
+        self.member, _ = scene.dataplanes(map(self.config, (1, 2)))
+        scene.control(self.config(1))
         self.await_leader()
 
     def config(self, node: int) -> str:
         return self.scene.path(f"node-{node}.json")
 
-    def _write_config(self, node: int, io_lcores: int) -> None:
-        with open(self.release.path_of(f"node-{node}.json"), encoding="utf-8") as file:
-            text = file.read().replace("FOLDER", self.scene.directory)
-        if io_lcores > 1:
-            text = json.dumps({**json.loads(text), "dataplane": {"io_lcores": io_lcores}})
-        with open(self.config(node), "w", encoding="utf-8") as file:
-            file.write(text)
-
-    def _command(self, node: int, program: str) -> list[str]:
-        return programs.node(self.builds[node], program, self.config(node))
-
-    def start(self, node: int) -> None:
-        self.nodes[node] = self.scene.start_ready(
-            f"node-{node}", self._command(node, programs.DATAPLANE))
-
     def await_leader(self) -> None:
         harness.wait(lambda: self.ask("raft", "status").code == 0, 20, "node 1 to lead")
 
-    def socket(self, node: int) -> str:
-        return self.scene.path(f"node-{node}.sock")
-
     def ask(self, *words: str) -> Program:
         """Runs the CLI for node 1."""
-        return self.scene.run(f"{self.builds[1]}/{programs.CLI}", *words, "--node", "1")
-
-    def library(self, node: int) -> str:
-        return f"{self.builds[node]}/{LIBRARY}"
-
-
-def exchange_messages(cluster: Cluster) -> None:
-    """Programs at both nodes send one another messages of one frame and of several."""
-    first, second = (FirstProgram(cluster.library(node), cluster.socket(node)) for node in (1, 2))
-    for program in (first, second):
-        program.bind(GREETING)
-    harness.wait(lambda: first.reaches(2) and second.reaches(1), 20, "the link to be up")
-    for sender, receiver, node in ((first, second, 1), (second, first, 2)):
-        for payload in (b"", b"hello", bytes(range(256)) * 200):
-            assert sender.send(3 - node, GREETING, payload) == DELIVERED
-            assert receiver.receive() == (node, payload)
-    first.close()
-    second.close()
+        return self.scene.run(self.scene.program(programs.CLI), *words, "--node", "1")

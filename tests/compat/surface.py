@@ -7,16 +7,15 @@
   symbol   of the library
 
 A line of surface.txt is one name. Names that differ in their last word share a line: "flag ringroad
-ping | --count --size" is two names. A release lists only the names that no earlier one has.
+ping | --count --size" is two names.
 """
 import json
 import re
 import subprocess
 import typing
 
-from first_program import FirstProgram
-from released import EMBEDDED_LIBRARY, FIRST, GREETING, Cluster, source_of  # finds those below
-from harness import wait
+from released import EMBEDDED_LIBRARY, LIBRARY, Cluster, python, source_of  # finds those below
+from harness import Program, wait
 from local_cluster import programs, sockets
 
 PROGRAMS = (programs.DATAPLANE, programs.CONTROL, programs.CLI, programs.LOG_TOOL, programs.FABRIC,
@@ -26,18 +25,13 @@ PROGRAMS = (programs.DATAPLANE, programs.CONTROL, programs.CLI, programs.LOG_TOO
 ANSWERS = ("app show", "cluster members", "cluster status", "config show", "link show", "node show",
            "ping 2", "port show", "raft log", "raft status", "registry cas new x --if-absent",
            "registry delete key-2", "registry get key-1", "registry lease grant 10",
-           "registry put late x", "registry range", "version")
+           "registry put late x", "registry range", "version", "cluster partitions", "lb drain 2",
+           "lb explain", "lb show", "lb undrain 2", "lb weight 2 1", "service list",
+           "audit show AUDIT", "audit verify AUDIT")
+PROGRAM = ("import ringroad; node = ringroad.Node(1); node.bind(7); node.send(1, 7, b'hello'); "
+           "node.receive(60); node.receive()")
 # Objects whose keys are data, and lists that are empty at times. The RPC methods describe both.
 OPAQUE = {"drops", "outcomes", "params", "refused", "cuts", "events", "problems", "sides"}
-
-
-def answers(cluster: Cluster) -> tuple[str, ...]:
-    """Commands of the cluster's release that print JSON."""
-    if cluster.release == FIRST:
-        return ANSWERS
-    audit = cluster.scene.path("node-1-audit.log")
-    return (*ANSWERS, "cluster partitions", "lb drain 2", "lb explain", "lb show", "lb undrain 2",
-            "lb weight 2 1", "service list", f"audit show {audit}", f"audit verify {audit}")
 
 
 def read_names(path: str) -> typing.Iterator[str]:
@@ -122,7 +116,7 @@ def qualified(cluster: Cluster, program: str) -> typing.Any:
 
 def generated(cluster: Cluster) -> typing.Iterator[str]:
     """The keys that the generator prints."""
-    program = f"{cluster.builds[1]}/{programs.GENERATOR}"
+    program = cluster.scene.program(programs.GENERATOR)
     sink = cluster.scene.start_ready(
         "sink", [program, "sink", "--json", "--node", cluster.config(2)], word="receives")
     for words in ("run --to 2 --rate 1K", "pingpong --to 2", "consensus --clients 1"):
@@ -138,24 +132,22 @@ def generated(cluster: Cluster) -> typing.Iterator[str]:
         yield f"json ringroad-gen sink: {key}"
 
 
-def attach_program(cluster: Cluster) -> FirstProgram:
+def attach_program(cluster: Cluster) -> Program:
     """Returns when the control process reports the program and its message."""
-    program = FirstProgram(cluster.library(1), cluster.socket(1))
-    program.bind(GREETING)
-    program.send(1, GREETING, b"hello")
-    program.receive()
+    program = cluster.scene.start("program", *python(cluster.scene), "-c", PROGRAM)
     wait(lambda: any(one["messages_sent_total"] for one in cluster.ask(
         "app", "show", "--json").json()["applications"]), 20, "the program to be reported")
     return program
 
 
 def collect(cluster: Cluster) -> set[str]:
-    build, scene = cluster.builds[1], cluster.scene
+    build, scene = cluster.scene.build, cluster.scene
     program = attach_program(cluster)
     found = {name for program in PROGRAMS for name in flags([f"{build}/{program}"])}
     found.update(generated(cluster))
-    for words in answers(cluster):
-        shown = cluster.ask(*words.split(), "--json")
+    for words in ANSWERS:
+        shown = cluster.ask(*words.replace("AUDIT", scene.path("node-1-audit.log")).split(),
+                            "--json")
         assert shown.out, shown.tail()
         name = " ".join(filter(str.isalpha, words.split()[:2]))
         found.update(f"json ringroad {name}: {key}" for key in keys(shown.json()))
@@ -165,10 +157,10 @@ def collect(cluster: Cluster) -> set[str]:
         scene.path("node-1-control.sock"), "rpc.discover", seconds=60)))
     listen = cluster.ask("node", "show", "--json").json()["metrics_listen"]
     found.update(metrics(sockets.http_get(listen, "/metrics")))
-    symbols = subprocess.run(["nm", "-D", "--defined-only", "--just-symbols", cluster.library(1),
+    symbols = subprocess.run(["nm", "-D", "--defined-only", "--just-symbols", f"{build}/{LIBRARY}",
                               f"{build}/{EMBEDDED_LIBRARY}"],
                              capture_output=True, text=True, check=True).stdout
     found.update(f"symbol {line}" for line in symbols.splitlines() if "_private_" not in line)
     found.update(flags([f"{source_of(build)}/tools/deploy_distributed.sh"]))
-    program.close()
+    program.kill()
     return found
