@@ -68,14 +68,13 @@ class Members:
                 for node in self.ids if self.nodes[node].alive()]
 
     def _fill_log(self) -> None:
-        """Raft counts entries. The Byzantine mode counts bytes in relation to the state's size, so
-        it gets a large swap that fails."""
+        """A snapshot needs log bytes in relation to the state's size, which a large swap that fails
+        provides. Raft also counts entries."""
+        scene = self.scenes[1]
+        scene.run(scene.program(programs.CLI), "registry", "cas", "absent", "." * 40_000,
+                  "--if-value", "other", "--node", 1)
         if self.mode == "raft":
             self.ordered_log(1, *["filler"] * 50)
-        else:
-            scene = self.scenes[1]
-            scene.run(scene.program(programs.CLI), "registry", "cas", "absent", "." * 40_000,
-                      "--if-value", "other", "--node", 1)
 
     def force_snapshots(self) -> None:
         """Writes until each running member has a new snapshot."""
