@@ -12,7 +12,7 @@ class Rig:
     def __init__(self, folder, scratch=None, image=None, packages=None, only="", released=None):
         """`folder` keeps the logs and the results. `only` is a pattern for the cases to run."""
         self.folder, self.scratch, self.image, self.packages = folder, scratch, image, packages
-        self.only, self.released = only, released  # the packages of release 0.4.0
+        self.only, self.released = only, released  # the packages of the latest release
         self.guests = []
         folder.mkdir(parents=True)
 

@@ -1,9 +1,9 @@
-"""A user's node under the user's systemd, and root's of deploy --hosts, also from release 0.4.0."""
+"""A user's node under the user's systemd, and root's of deploy --hosts, upgraded from 0.5.0."""
 import json
 
 from machine import wait
 from scenarios.joining import check_no_root
-from scenarios.year import WIPE, install
+from scenarios.year import HAS_NEW_LEVEL, WIPE, await_health, install, upgrade
 
 DEPLOY = "RINGROAD_TIMERS=generous ringroad-deploy --patience 90"
 HOSTS = f"{DEPLOY} deploy --hosts hosts"
@@ -20,17 +20,17 @@ def read_key(guest, user="root"):
     return guest.attempt("ringroad registry get kept --timeout 30", user=user)[1].strip()
 
 
-def a_node_of_deploy_hosts_keeps_its_old_units_until_it_is_migrated(guest):
+def a_node_of_deploy_hosts_is_upgraded_by_deploying_again(guest):
     install(guest, guest.rig.released)
     guest.run(f"echo root@{guest.address} >hosts; {HOSTS}", seconds=600)
-    old = "RINGROAD_RUNTIME_DIR=/opt/ringroad/run ringroad registry"
-    guest.run(f"{old} put kept yes --timeout 60")
-    install(guest, guest.rig.packages)
-    assert "--migrate" in guest.run(HOSTS, seconds=600)
-    guest.run("systemctl is-active ringroad-node-1-dataplane")
-    guest.run(f"{HOSTS} --migrate", seconds=600)
+    guest.run("ringroad registry put kept yes --timeout 60")
+    upgrade(guest)
+    await_health(guest)  # the node still runs its own copies of the old programs
+    assert "restarted" in guest.run(HOSTS, seconds=600)
+    wait(lambda: guest.succeeds(HAS_NEW_LEVEL), "the new cluster level", 300)
     check_no_root(guest)
-    assert read_key(guest) == guest.run(f"{old} get kept").strip() == "yes"
+    assert read_key(guest) == "yes"
+    guest.run("RINGROAD_RUNTIME_DIR=/opt/ringroad/run ringroad registry get kept")
     assert "has all files" in guest.run(HOSTS, seconds=600)
 
 
@@ -88,7 +88,7 @@ def a_users_node_of_deploy_hosts_returns_after_a_reboot(guest):
 def run(rig):
     guest = rig.boot([])
     guest.await_boot()
-    for case in (a_node_of_deploy_hosts_keeps_its_old_units_until_it_is_migrated,
+    for case in (a_node_of_deploy_hosts_is_upgraded_by_deploying_again,
                  a_new_node_of_deploy_hosts_needs_no_package_on_its_host,
                  a_users_node_moves_from_the_supervisor_to_systemd, both_return_after_a_reboot,
                  a_users_node_of_deploy_hosts_returns_after_a_reboot):

@@ -1,4 +1,4 @@
-"""A cluster's first year by the manual, from the packages of release 0.4.0 on, under a writer."""
+"""A cluster's first year by the manual, from the packages of release 0.5.0 on, under a writer."""
 import concurrent.futures
 import contextlib
 import itertools
@@ -12,6 +12,7 @@ from machine import wait
 from scenarios.joining import PAGE, check_no_root, with_long_timeouts
 
 DAY = 86_400
+HAS_NEW_LEVEL = r"""ringroad raft status -j | grep -E '"level": *8\b'"""  # 0.5.0 has level 7
 PING = (manual.TREE / "tests/e2e/deploy/nats_ping.py").read_bytes()
 WIPE = """systemctl disable --now ringroad-{dataplane,control,gateway}@{1,2,3,4,5} 2>/dev/null || :
 rm -rf /etc/ringroad/* /var/lib/ringroad/* /var/lib/ringroad-* /run/ringroad/* ~tester/node
@@ -37,13 +38,16 @@ class Writer:
                         self.events.append(number)
             threading.Event().wait(6)
 
-    def check(self):
-        """Each machine has all that was acknowledged, in one order, and new writes are."""
+    def await_write(self):
         before = len(self.events)
         wait(lambda: len(self.events) > before, "a further write", 300)
+
+    def check(self):
+        """Each machine has all that was acknowledged, in one order, and new writes are."""
+        self.await_write()
         keys, events, longest = list(self.keys), list(self.events), []
         for guest in self.guests:
-            wait(lambda: guest.succeeds("ringroad cluster status"), "a healthy cluster", 300)
+            await_health(guest)
             found = guest.run("ringroad registry range year/ -j --limit 1000000 --timeout 60")
             check_values(keys, json.loads(found)["keys"])
             lines = guest.run("ringroad topic follow year --kept --timeout 60").splitlines()
@@ -51,6 +55,10 @@ class Writer:
             check_order(events, self.sent, kept)
             shorter, longest = sorted((longest, kept), key=len)
             assert longest[:len(shorter)] == shorter, (shorter, longest)
+
+
+def await_health(guest):
+    wait(lambda: guest.succeeds("ringroad cluster status"), "a healthy cluster", 300)
 
 
 def check_values(acknowledged, found):
@@ -87,6 +95,16 @@ def install(guest, packages):
     guest.run("sudo apt-get install -y ./packages/*.deb", user="tester", seconds=600)
 
 
+def upgrade(guest):
+    """Installs this build's packages, which restarts the node."""
+    def processes():
+        return set(guest.attempt("pidof ringroad-{dataplane,control}")[1].split())
+
+    old = processes()
+    install(guest, guest.rig.packages)
+    wait(lambda: len(processes() - old) == 2, "the restarted node", 300)
+
+
 def let_days_pass(guests, days):
     """While the nodes are off."""
     at_once(guests, lambda guest: guest.run("systemctl stop ringroad.target"))
@@ -108,14 +126,15 @@ def make_client(guest):
               "rm -rf client; mv /etc/ringroad/tls/client-anna client")
 
 
-def the_upgrade_leaves_nothing_running_as_root(writer, a, b, c):
-    at_once((a, b, c), lambda guest: install(guest, guest.rig.packages))
-    deploy(c, "ringroad-deploy restart --rolling")  # its old units still serve
-    at_once((a, b, c), lambda guest: deploy(guest, block("Nodes of release 0.4.0")))
-    for guest in (a, b, c):
+def the_machines_are_upgraded_one_at_a_time(writer, *guests):
+    """Each write is a new process, so it uses the library of its machine's node."""
+    for guest in guests:
+        for one in guests:
+            await_health(one)
+        upgrade(guest)
+        writer.await_write()
         check_no_root(guest)
-        guest.run("test -z \"$(find /etc/systemd/system /var/lib/ringroad-deploy "
-                  "-name 'ringroad-node-*' -o -name '*.key')\"")
+    wait(lambda: guests[0].succeeds(HAS_NEW_LEVEL), "the new cluster level", 300)
     writer.check()
 
 
@@ -185,12 +204,12 @@ def after_a_year_all_renew_themselves_and_reboot(writer, a, b, c):
 def run(rig):
     guests = a, b, c = [rig.boot([]) for _ in range(3)]
     at_once(guests, lambda guest: (guest.await_boot(), install(guest, rig.released)))
-    deploy(a, "ringroad-deploy init")
+    deploy(a, "ringroad-deploy init --single-authority")  # so that b and c cannot renew themselves
     for guest in (b, c):
         deploy(guest, f"ringroad-deploy join {invite(a)}")
     a.run("ringroad topic declare year --timeout 60")
     writer = Writer(guests)
-    for case in (the_upgrade_leaves_nothing_running_as_root, a_gateway_is_one_flag_and_is_restarted,
+    for case in (the_machines_are_upgraded_one_at_a_time, a_gateway_is_one_flag_and_is_restarted,
                  expired_machines_return_without_a_quorum, a_backup_is_restored_into_new_machines,
                  the_first_machine_is_replaced, a_wiped_machine_is_told_how_to_return,
                  after_a_year_all_renew_themselves_and_reboot):
