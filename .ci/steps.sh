@@ -4,7 +4,7 @@
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long-{sim,e2e,gateway} benchmarks clang-full thread fuzz debian-{unit,nodes} containers
-  tarball releases-{1,2,3,4} vm-power vm-{12,13}-{setups,cards,hosts,joining,managers,year})
+  tarball upgrade vm-power vm-{12,13}-{setups,cards,hosts,joining,managers,year})
 step_seconds_max=3600  # on 2 CPUs with empty caches; split a step that gets near it
 
 # ---- the gate ----
@@ -157,15 +157,10 @@ step_tarball() {
   tests/e2e/package/tarball.py --build build
 }
 
-run_with_release() {
+step_upgrade() {
   build e2e
-  tests/compat/run --build-old --release "$1"
+  tests/compat/run --build-old
 }
-
-step_releases_1() { run_with_release 4811b6c; }
-step_releases_2() { run_with_release e60434e6; }
-step_releases_3() { run_with_release b5550bf2; }
-step_releases_4() { run_with_release 70cdecfa; }
 
 step_vm_power() {
   tests/vm/run --power
@@ -180,7 +175,7 @@ step_vm_12_setups() { run_vm 12 diagnosis no_iommu numa; }
 step_vm_12_cards() { run_vm 12 cards two_ports; }
 step_vm_12_hosts() { run_vm 12 two_hosts; }
 step_vm_12_joining() { run_vm 12 joining; }
-step_vm_12_managers() { run_vm 12 managers; }  # also builds the packages of release 0.4.0
+step_vm_12_managers() { run_vm 12 managers; }  # also builds the packages of release 0.5.0
 step_vm_12_year() { run_vm 12 year; }
 step_vm_13_setups() { run_vm 13 diagnosis no_iommu numa; }
 step_vm_13_cards() { run_vm 13 cards two_ports; }
