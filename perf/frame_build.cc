@@ -30,7 +30,7 @@ struct Sink final : LinkSink {
   AeadLibrary* aead() override { return library.get(); }
   const KernelsRequest request = kernels_request("auto");
   const Kernels& chosen = *choose_kernels(request.wanted, request.source).value();
-  const std::unique_ptr<AeadLibrary> library = make_ipsec_mb(chosen.set);
+  const std::unique_ptr<AeadLibrary> library = make_ipsec_mb();
   std::uint64_t ended = 0;
 };
 

@@ -6,7 +6,6 @@
 
 #include "dataplane/aead/bytes_of.h"
 #include "dataplane/aead/libraries.h"
-#include "dataplane/aead/shared_gcm.h"
 #include "dataplane/base/check.h"
 #include "dataplane/base/wipe.h"
 #include "dataplane/system/secret_memory.h"
@@ -29,20 +28,11 @@ bool is_equal(const std::byte* a, const std::byte* b) {
 
 class AesGcmKey final : public AeadKey {
  public:
-  AesGcmKey(IMB_MGR* manager, const shared_gcm::Cipher* shared)
-      : manager_(manager), shared_(shared) {
-    protect_secret(&key_, sizeof key_);
-    protect_secret(&shared_key_, sizeof shared_key_);
-  }
-  ~AesGcmKey() override {
-    wipe(&key_, sizeof key_);
-    wipe(&shared_key_, sizeof shared_key_);
-  }
+  explicit AesGcmKey(IMB_MGR* manager) : manager_(manager) { protect_secret(&key_, sizeof key_); }
+  ~AesGcmKey() override { wipe(&key_, sizeof key_); }
 
   void set(std::span<const std::byte, kAeadKeyBytes> key) override {
     IMB_AES256_GCM_PRE(manager_, key.data(), &key_);
-    if (is_prepared_) wipe(&shared_key_, sizeof shared_key_);
-    is_prepared_ = false;
   }
 
   void seal(const AeadNonce& nonce, std::span<const std::byte> header,
@@ -77,42 +67,9 @@ class AesGcmKey final : public AeadKey {
     return is_equal(tag.data(), bytes.data() + covered);
   }
 
-  bool can_share() const override { return shared_ != nullptr; }
-
-  void seal_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                   std::span<const Piece> pieces, std::size_t bytes, std::byte* to,
-                   bool is_far) override {
-    RR_CHECK(can_share() && header.size() <= shared_gcm::kHeaderBytesMax);
-    shared_->seal(prepared(), nonce.data(), header.data(), header.size(), pieces.data(), bytes, to,
-                  is_far);
-  }
-
-  bool open_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                   std::span<const std::byte> from, std::byte* to) override {
-    RR_CHECK(can_share() && header.size() <= shared_gcm::kHeaderBytesMax);
-    if (from.size() < kAeadTagBytes) return false;
-    std::array<std::byte, kAeadTagBytes> tag;
-    const std::size_t covered = from.size() - kAeadTagBytes;
-    shared_->open(prepared(), nonce.data(), header.data(), header.size(), from.data(), covered, to,
-                  tag.data());
-    return is_equal(tag.data(), from.data() + covered);
-  }
-
  private:
-  // Only a frame that needs it runs wide instructions.
-  const shared_gcm::Key& prepared() {
-    if (!is_prepared_) [[unlikely]] {
-      shared_gcm::prepare(shared_key_, key_.expanded_keys, *shared_);
-      is_prepared_ = true;
-    }
-    return shared_key_;
-  }
-
   IMB_MGR* manager_;
-  const shared_gcm::Cipher* shared_;  // null: none runs here
-  bool is_prepared_ = false;          // shared_key_ belongs to the present key
   alignas(64) gcm_key_data key_{};
-  shared_gcm::Key shared_key_{};
 };
 
 class ChaChaKey final : public AeadKey {
@@ -161,8 +118,7 @@ class ChaChaKey final : public AeadKey {
 
 class IpsecMb final : public AeadLibrary {
  public:
-  explicit IpsecMb(KernelSet widest)
-      : manager_(alloc_mb_mgr(0)), shared_(shared_gcm::cipher_for(widest)) {
+  IpsecMb() : manager_(alloc_mb_mgr(0)) {
     RR_CHECK(manager_ != nullptr);
     init_mb_mgr_auto(manager_.get(), nullptr);
   }
@@ -171,7 +127,7 @@ class IpsecMb final : public AeadLibrary {
 
   std::unique_ptr<AeadKey> make_key(AeadSuite suite) override {
     RR_CHECK(suite != AeadSuite::kAes256GcmRandomNonce);
-    if (suite == AeadSuite::kAes256Gcm) return std::make_unique<AesGcmKey>(manager_.get(), shared_);
+    if (suite == AeadSuite::kAes256Gcm) return std::make_unique<AesGcmKey>(manager_.get());
     return std::make_unique<ChaChaKey>(manager_.get());
   }
 
@@ -229,13 +185,10 @@ class IpsecMb final : public AeadLibrary {
   }
 
   Manager manager_;
-  const shared_gcm::Cipher* shared_;
 };
 
 }  // namespace
 
-std::unique_ptr<AeadLibrary> make_ipsec_mb(KernelSet widest) {
-  return std::make_unique<IpsecMb>(widest);
-}
+std::unique_ptr<AeadLibrary> make_ipsec_mb() { return std::make_unique<IpsecMb>(); }
 
 }  // namespace ringroad

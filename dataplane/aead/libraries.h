@@ -8,15 +8,14 @@
 
 namespace ringroad {
 
-// Needs has_aes(), and draws no nonces. Its cipher for shared memory is no wider than `widest`.
-std::unique_ptr<AeadLibrary> make_ipsec_mb(KernelSet widest = KernelSet::kAvx512);
+// Needs has_aes(), and draws no nonces.
+std::unique_ptr<AeadLibrary> make_ipsec_mb();
 std::unique_ptr<AeadLibrary> make_openssl();
 
 // Whether the CPU has the instructions without which ipsec-mb has no ciphers. x86-64-v2 does not
 // promise them.
 bool has_aes();
 // The library that a node encrypts with. `needs_openssl`: for certified code, or random nonces.
-std::unique_ptr<AeadLibrary> make_aead(bool needs_openssl, KernelSet widest = KernelSet::kAvx512,
-                                       bool can_use_aes = has_aes());
+std::unique_ptr<AeadLibrary> make_aead(bool needs_openssl, bool can_use_aes = has_aes());
 
 }  // namespace ringroad

@@ -1,21 +1,11 @@
 # The only folder of the dataplane that knows of cryptographic libraries.
 ipsec_mb_dep = cxx.find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h')
 crypto_dep = dependency('libcrypto', version: '>=3.0', include_type: 'system')
-# As the wide kernels.
-shared_gcm_libs = []
-shared_gcm_objects = []
-foreach set, arguments : {'avx2': wide_args, 'avx512': avx512_args + '-mavx512vbmi'}
-  shared_gcm_libs += static_library('ringroad_shared_gcm_' + set, 'shared_gcm_' + set + '.cc',
-    cpp_args: arguments + ['-maes', '-mvaes'], override_options: hot_options,
-    dependencies: [base_dep])
-  shared_gcm_objects += shared_gcm_libs[-1].extract_all_objects(recursive: false)
-endforeach
 # What needs OpenSSL alone.
 p256_lib = static_library('ringroad_p256', 'fips.cc', 'p256.cc',
   dependencies: [base_dep, absl_status_dep, crypto_dep])
 p256_dep = declare_dependency(link_with: p256_lib, dependencies: [base_dep, absl_status_dep])
 
 aead_lib = static_library('ringroad_aead', 'choose.cc', 'ipsec_mb.cc', 'openssl.cc',
-  objects: shared_gcm_objects,
   dependencies: [base_dep, system_dep, ipsec_mb_dep, crypto_dep])
 aead_dep = declare_dependency(link_with: [aead_lib, p256_lib], dependencies: [base_dep])

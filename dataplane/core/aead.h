@@ -12,7 +12,6 @@
 #include <memory>
 #include <span>
 
-#include "dataplane/base/check.h"
 #include "dataplane/core/aead_suite.h"
 #include "dataplane/kernels/kernels.h"
 
@@ -39,25 +38,6 @@ class AeadKey {
   // stands there is not to be read.
   [[nodiscard]] virtual bool open(const AeadNonce& nonce, std::span<const std::byte> header,
                                   std::span<std::byte> bytes) = 0;
-
-  // Whether there is the same for memory that another core can write meanwhile. Each encrypted byte
-  // is written once, or read once, and the header has at most 64 bytes. With much at once it is
-  // faster for other memory, too.
-  virtual bool can_share() const { return false; }
-  // Both need can_share(). Pieces may lie in such memory, too: each of their bytes is read once.
-  // `is_far`: the core that reads what is written. Then a store fence comes before the store that
-  // tells it.
-  virtual void seal_shared(const AeadNonce& /*nonce*/, std::span<const std::byte> /*header*/,
-                           std::span<const Piece> /*pieces*/, std::size_t /*bytes*/,
-                           std::byte* /*to*/, bool /*is_far*/) {
-    RR_CHECK(false);  // a frame must not leave as it is
-  }
-  // `to`: memory of this core's, with room for all but the tag. `from` may be the same.
-  [[nodiscard]] virtual bool open_shared(const AeadNonce& /*nonce*/,
-                                         std::span<const std::byte> /*header*/,
-                                         std::span<const std::byte> /*from*/, std::byte* /*to*/) {
-    return false;
-  }
 };
 
 class AeadLibrary {

@@ -15,8 +15,8 @@ namespace {
 
 constexpr std::size_t kHeader = kFrameHeaderBytes;
 // Payloads of at least this length are encrypted from where they lie; shorter ones are packed
-// first. Each piece costs a library a start, and the cipher for shared memory a few instructions.
-constexpr std::size_t kPackedBytesMax = 1'024, kPackedToShareBytesMax = 256;
+// first, since each piece costs a call of the library.
+constexpr std::size_t kPackedBytesMax = 1'024;
 constexpr std::size_t kPiecesMax = 64;
 
 std::uint64_t packet_number_of(const std::byte* header) {
@@ -36,8 +36,6 @@ AeadSeal::AeadSeal(AeadLibrary& library, const Kernels& kernels, AeadSuite suite
   stage_ = stage_bytes_.data();
   out_.key = library.make_key(suite);
   for (Key& key : in_) key.key = library.make_key(suite);
-  // It has wide instructions. Who asks for portable kernels wants none.
-  can_share_ = kernels.set != KernelSet::kPortable && out_.key->can_share();
   library.protect(this, sizeof *this);
 }
 
@@ -152,11 +150,10 @@ void AeadSeal::close(std::span<std::byte> frame, const FramePayloads& payloads) 
   const std::size_t covered = frame.size() - kHeader - trailer_bytes();
   const std::size_t records = covered - payloads.bytes;
   const bool is_long = payloads.bytes >= kAwayBytesMin;
-  const std::size_t packed_max = can_share_ && is_long ? kPackedToShareBytesMax : kPackedBytesMax;
   std::size_t count = 1;
   pieces_[0] = {stage_ + kHeader, records};
   if (payloads.pieces.size() <= kPiecesMax &&
-      payloads.bytes >= payloads.pieces.size() * packed_max) {
+      payloads.bytes >= payloads.pieces.size() * kPackedBytesMax) {
     for (const Piece& piece : payloads.pieces) pieces_[count++] = piece;
   } else {
     kernels_.pack(stage_ + kHeader + records, payloads.pieces.data(), payloads.pieces.size());
@@ -206,12 +203,6 @@ void AeadSeal::close_queued() {
   }
   const std::size_t covered = frame.size() - kHeader - trailer_bytes();
   const bool is_far = reader == FrameReader::kFarCore;
-  // For short frames the library is quicker, with a copy besides.
-  if (can_share_ && is_long) {
-    std::memcpy(frame.data(), plain, kHeader);
-    out_.key->seal_shared(nonce, {plain, kHeader}, pieces, covered, frame.data() + kHeader, is_far);
-    return;
-  }
   // Do not read back memory that another core can write: it could change a frame before its tag is
   // computed. So such a frame is encrypted here, and then copied.
   std::byte* const out = goes_away ? plain : frame.data();
@@ -264,15 +255,6 @@ AeadSeal::Key* AeadSeal::key_for(const FrameHeader& header) {
   return oldest;
 }
 
-bool AeadSeal::decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame) const {
-  const std::span<const std::byte> header = frame.first(kHeader);
-  const std::span<std::byte> closed = frame.subspan(kHeader);
-  if (can_share_ && closed.size() >= kAwayBytesMin) {
-    return key.open_shared(nonce, header, closed, closed.data());
-  }
-  return key.open(nonce, header, closed);
-}
-
 FrameError AeadSeal::open(std::span<std::byte> frame) {
   const auto header = load_record<FrameHeader>(frame.data());
   if (frame.size() < kHeader + trailer_bytes()) return FrameError::kTruncated;
@@ -285,7 +267,7 @@ FrameError AeadSeal::open(std::span<std::byte> frame) {
                        latest_in_->name.block == number >> kKeyPacketsLog2;
   Key* const key = has_key ? latest_in_ : key_for(header);
   if (key == nullptr) return FrameError::kChecksum;
-  if (!decrypt(*key->key, nonce_of(*key, number), frame)) {
+  if (!key->key->open(nonce_of(*key, number), frame.first(kHeader), frame.subspan(kHeader))) {
     ++failures_;
     return FrameError::kChecksum;
   }

@@ -122,12 +122,10 @@ class AeadSeal final : public FrameSeal {
   void prepare_key(const std::byte* header);
   Key* key_for(const FrameHeader& header);
   bool can_come(const FrameHeader& header) const;
-  bool decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame) const;
   static AeadNonce nonce_of(const Key& key, std::uint64_t packet_number);
 
   AeadLibrary& library_;
   const Kernels& kernels_;
-  bool can_share_ = false;  // the cipher itself reads and writes what another core can write
   Table<std::byte> stage_bytes_;
   std::vector<Piece> pieces_;
   std::array<std::span<std::byte>, kQueuedMax> queued_;  // where they go

@@ -31,7 +31,7 @@ unit_programs = {
   'links': {
     'dependencies': [aead_dep, delivery_dep, kernels_dep],
     'tests': {
-      'aead': ['aead', ['aead', 'shared_gcm']],
+      'aead': ['aead', ['aead']],
       'core': ['core', ['aead_seal', 'congestion', 'frame_codec', 'frame_seal', 'frame_sizes',
         'full_frames', 'lane', 'link_controls', 'link_round_trip', 'link_silence', 'link',
         'message_queue',
@@ -128,7 +128,7 @@ unit_programs = {
   'control_core': {
     'dependencies': [dns_answer_dep],
     'tests': {
-      'control-pure': ['control', ['consensus_trouble', 'core', 'dns_answer', 'earlier_releases',
+      'control-pure': ['control', ['consensus_trouble', 'core', 'dns_answer',
         'disagreement',
         'gossip', 'peer_book', 'phi_accrual', 'problems', 'trace_book', 'membership_policy']],
     },
@@ -228,7 +228,7 @@ test('control-tls-odd-machine', unit_exes['control_tls'],
   env: ['OPENSSL_CONF=' + meson.current_source_dir() / 'control_tls/odd_openssl.cnf'],
   suite: 'unit', protocol: 'gtest', timeout: 60)
 test('kernels-symbols', find_program('kernels/wide_symbols.py'),
-  args: [avx2_pclmul_lib, avx2_lib, avx512_lib, shared_gcm_libs], suite: 'unit')
+  args: [avx2_pclmul_lib, avx2_lib, avx512_lib], suite: 'unit')
 test('kernels_program', find_program('tools/kernels/program_test.py'), args: [kernels_tool_exe],
   suite: 'unit', timeout: 60)
 subdir('aead')

@@ -58,17 +58,6 @@ class NotingLibrary final : public AeadLibrary {
               std::span<std::byte> bytes) override {
       return key_->open(nonce, header, bytes);
     }
-    bool can_share() const override { return key_->can_share(); }
-    void seal_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                     std::span<const Piece> pieces, std::size_t bytes, std::byte* to,
-                     bool is_far) override {
-      note_(name_, nonce);
-      key_->seal_shared(nonce, header, pieces, bytes, to, is_far);
-    }
-    bool open_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                     std::span<const std::byte> from, std::byte* to) override {
-      return key_->open_shared(nonce, header, from, to);
-    }
 
    private:
     Note& note_;

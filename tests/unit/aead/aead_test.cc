@@ -47,9 +47,7 @@ class Libraries : public ::testing::TestWithParam<std::unique_ptr<AeadLibrary> (
   std::unique_ptr<AeadLibrary> library_ = GetParam()();
 };
 
-INSTANTIATE_TEST_SUITE_P(, Libraries,
-                         ::testing::Values(
-                             +[] { return make_ipsec_mb(); }, make_openssl),
+INSTANTIATE_TEST_SUITE_P(, Libraries, ::testing::Values(make_ipsec_mb, make_openssl),
                          [](const auto& one) {
                            return one.param()->name() == std::string_view("OpenSSL") ? "OpenSsl"
                                                                                      : "IpsecMb";
@@ -58,10 +56,8 @@ INSTANTIATE_TEST_SUITE_P(, Libraries,
 // A CPU of x86-64-v2 may lack instructions for AES, and ipsec-mb has no other code.
 TEST(MakeAead, TakesOpenSslForCertifiedCodeAndWhereTheCpuHasNoAes) {
   constexpr std::string_view kOther = "OpenSSL";
-  EXPECT_EQ(make_aead(/*needs_openssl=*/false, KernelSet::kAvx512, /*can_use_aes=*/false)->name(),
-            kOther);
-  EXPECT_EQ(make_aead(/*needs_openssl=*/true, KernelSet::kAvx512, /*can_use_aes=*/true)->name(),
-            kOther);
+  EXPECT_EQ(make_aead(/*needs_openssl=*/false, /*can_use_aes=*/false)->name(), kOther);
+  EXPECT_EQ(make_aead(/*needs_openssl=*/true, /*can_use_aes=*/true)->name(), kOther);
   EXPECT_EQ(make_aead(/*needs_openssl=*/false)->name(), has_aes() ? "ipsec-mb" : kOther);
 }
 

@@ -1,7 +1,6 @@
 // aead-vectors FILE...: checks both encryption libraries against vectors in Wycheproof's JSON form,
-// for AES-GCM and ChaCha20-Poly1305; and the AES-GCM for shared memory, where it runs. Keys, nonces
-// and tags of sizes that frames never have are skipped, and counted. Exit code: 0 all right, 1 a
-// vector failed, 2 a file is no such file.
+// for AES-GCM and ChaCha20-Poly1305. Keys, nonces and tags of sizes that frames never have are
+// skipped, and counted. Exit code: 0 all right, 1 a vector failed, 2 a file is no such file.
 #include <cstdio>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -9,7 +8,6 @@
 #include <vector>
 
 #include "dataplane/aead/libraries.h"
-#include "dataplane/aead/shared_gcm.h"
 
 namespace {
 
@@ -30,20 +28,7 @@ struct Counts {
   int checked = 0, failed = 0, skipped = 0;
 };
 
-// A library's cipher, or the one that it has for shared memory.
-struct Way {
-  const char* name;
-  AeadLibrary& library;
-  bool is_shared = false;
-};
-
-// The headers of frames are no longer; the cipher for shared memory takes no others.
-bool fits(const Way& way, AeadSuite suite, const json& vector) {
-  return !way.is_shared || (way.library.make_key(suite)->can_share() &&
-                            bytes_of(vector["aad"]).size() <= shared_gcm::kHeaderBytesMax);
-}
-
-bool is_right(const Way& way, AeadSuite suite, const json& vector) {
+bool is_right(AeadLibrary& library, AeadSuite suite, const json& vector) {
   const Bytes key = bytes_of(vector["key"]), iv = bytes_of(vector["iv"]);
   const Bytes header = bytes_of(vector["aad"]), plain = bytes_of(vector["msg"]);
   Bytes sealed = bytes_of(vector["ct"]);
@@ -51,22 +36,15 @@ bool is_right(const Way& way, AeadSuite suite, const json& vector) {
   sealed.insert(sealed.end(), tag.begin(), tag.end());
   AeadNonce nonce;
   std::copy_n(iv.begin(), nonce.size(), nonce.begin());
-  const auto cipher = way.library.make_key(suite);
+  const auto cipher = library.make_key(suite);
   cipher->set(std::span(key).first<kAeadKeyBytes>());
 
   const bool is_valid = vector["result"] != "invalid";
   Bytes made(plain.size() + kAeadTagBytes);
   const Piece whole{plain.data(), plain.size()};
-  if (way.is_shared) {
-    cipher->seal_shared(nonce, header, {&whole, 1}, plain.size(), made.data(), false);
-  } else {
-    cipher->seal(nonce, header, {&whole, 1}, plain.size(), made.data());
-  }
+  cipher->seal(nonce, header, {&whole, 1}, plain.size(), made.data());
   if ((made == sealed) != is_valid) return false;
-  const Bytes there = sealed;
-  const bool is_open = way.is_shared ? cipher->open_shared(nonce, header, there, sealed.data())
-                                     : cipher->open(nonce, header, sealed);
-  if (is_open != is_valid) return false;
+  if (cipher->open(nonce, header, sealed) != is_valid) return false;
   return !is_valid || std::equal(plain.begin(), plain.end(), sealed.begin());
 }
 
@@ -78,11 +56,6 @@ void check(const json& document, const std::string& file, Counts& counts) {
   }
   const AeadSuite suite = is_gcm ? AeadSuite::kAes256Gcm : AeadSuite::kChaCha20Poly1305;
   const auto fast = make_ipsec_mb(), other = make_openssl();
-  const auto narrow = make_ipsec_mb(KernelSet::kAvx2);
-  const Way ways[] = {{fast->name(), *fast},
-                      {other->name(), *other},
-                      {"shared_gcm", *fast, true},
-                      {"shared_gcm with AVX2", *narrow, true}};
   for (const json& group : document.at("testGroups")) {
     const bool is_usual = group.at("keySize") == 8 * kAeadKeyBytes &&
                           group.at("ivSize") == 8 * kAeadNonceBytes &&
@@ -92,13 +65,12 @@ void check(const json& document, const std::string& file, Counts& counts) {
         ++counts.skipped;
         continue;
       }
-      for (const Way& way : ways) {
-        if (!fits(way, suite, vector)) continue;
+      for (AeadLibrary* const library : {fast.get(), other.get()}) {
         ++counts.checked;
-        if (is_right(way, suite, vector)) continue;
+        if (is_right(*library, suite, vector)) continue;
         ++counts.failed;
         std::printf("%s: vector %d is wrong with %s\n", file.c_str(), vector.at("tcId").get<int>(),
-                    way.name);
+                    library->name());
       }
     }
   }

@@ -148,76 +148,7 @@ TEST_P(Sealed, WritesTheSameForEveryReader) {
   }
 }
 
-// Has a way for shared memory on any CPU, and counts the frames that take it.
-class SharingKey final : public AeadKey {
- public:
-  SharingKey(std::unique_ptr<AeadKey> key, int& frames) : key_(std::move(key)), frames_(frames) {}
-
-  void set(std::span<const std::byte, kAeadKeyBytes> key) override { key_->set(key); }
-  void seal(const AeadNonce& nonce, std::span<const std::byte> header,
-            std::span<const Piece> pieces, std::size_t bytes, std::byte* to) override {
-    key_->seal(nonce, header, pieces, bytes, to);
-  }
-  bool open(const AeadNonce& nonce, std::span<const std::byte> header,
-            std::span<std::byte> bytes) override {
-    return key_->open(nonce, header, bytes);
-  }
-  bool can_share() const override { return true; }
-  void seal_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                   std::span<const Piece> pieces, std::size_t bytes, std::byte* to, bool) override {
-    ++frames_;
-    key_->seal(nonce, header, pieces, bytes, to);
-  }
-  bool open_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                   std::span<const std::byte> from, std::byte* to) override {
-    ++frames_;
-    Frame copy(from.begin(), from.end());
-    const bool is_right = key_->open(nonce, header, copy);
-    std::copy(copy.begin(), copy.end() - kAeadTagBytes, to);
-    return is_right;
-  }
-
- private:
-  const std::unique_ptr<AeadKey> key_;
-  int& frames_;
-};
-
-class SharingLibrary final : public AeadLibrary {
- public:
-  const char* name() const override { return library_->name(); }
-  std::unique_ptr<AeadKey> make_key(AeadSuite suite) override {
-    return std::make_unique<SharingKey>(library_->make_key(suite), frames);
-  }
-  void expand(std::span<const std::byte, kAeadKeyBytes> secret, std::span<const std::byte> info,
-              std::span<std::byte> out) override {
-    library_->expand(secret, info, out);
-  }
-
-  int frames = 0;
-
- private:
-  std::unique_ptr<AeadLibrary> library_ = make_ipsec_mb();
-};
-
-TEST(SealedKernels, OnlyWideOnesHaveTheCipherReadAndWriteSharedMemory) {
-  const std::string text(5'000, 'x');
-  for (const KernelSet set : {KernelSet::kPortable, KernelSet::kAvx2, KernelSet::kAvx512}) {
-    Kernels kernels = kPortableKernels;
-    kernels.set = set;
-    SharingLibrary library;
-    AeadSeal sender(library, kernels, AeadSuite::kAes256Gcm, kFrameBytes);
-    AeadSeal receiver(library, kernels, AeadSuite::kAes256Gcm, kFrameBytes);
-    sender.install(secret_of(0x102), true);
-    receiver.install(secret_of(0x102), false);
-    Frame frame = closed(sender, 0, text, 100, 7, 8, FrameReader::kOtherCore);
-    ASSERT_EQ(receiver.open(frame), FrameError::kNone);
-    EXPECT_EQ(payload_of(frame), text);
-    EXPECT_EQ(library.frames, set == KernelSet::kPortable ? 0 : 2);
-  }
-}
-
-// The wide end has another cipher for long frames; the narrow one leaves all to the library.
-TEST(SealedKernels, AgreeOnFramesAboutAsLongAsThoseWithAnotherCipher) {
+TEST(SealedKernels, AgreeOnLongFrames) {
   const auto library = make_ipsec_mb();
   AeadSeal wide(*library, best_kernels(), AeadSuite::kAes256Gcm, kFrameBytes);
   AeadSeal narrow(*library, kPortableKernels, AeadSuite::kAes256Gcm, kFrameBytes);
