@@ -88,8 +88,6 @@ struct ConsensusCounts {
     Nanos commit_waits_for;
     // Sets of peers. These are refused, and refuse this node.
     std::uint64_t of_other_history = 0;
-    // These members run a release before 0.5.0, which cannot follow a history that has an id.
-    std::uint64_t of_earlier_release = 0;
     // By the latest comparison of the state's digest with each. If more differ than are equal
     // (counting this node), this node is the likely culprit.
     std::uint64_t state_differs_from = 0, state_equals = 0;
@@ -99,8 +97,8 @@ struct ConsensusCounts {
 
     bool is_stalled() const { return commit_waits_for >= kCommitWaitMax; }
     bool is_broken() const {
-      return is_stalled() || (of_other_history | of_earlier_release | state_differs_from |
-                              streams_differ_from | lasting_leaders) != 0;
+      return is_stalled() ||
+             (of_other_history | state_differs_from | streams_differ_from | lasting_leaders) != 0;
     }
   } agreement;
 

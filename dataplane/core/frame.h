@@ -9,7 +9,7 @@
 //   6       2      destination node
 //   8       4      destination session: chosen by the receiver; 0 only in a hello
 //   12      2      record slots: 16 bytes each, directly after the header
-//   14      1      padding bytes, after the payloads: only with kExtensionFullFrames
+//   14      1      padding bytes, after the payloads
 //   15      1      flags: kFlagAckMayWait, only with kExtensionDelayedAcks
 //   16      8      packet number
 //   24      4      frame bytes: header, records, payloads and trailer together
@@ -25,9 +25,9 @@
 //   message    kind prio flags:u16  type:u32  sequence:u32  length:u32
 //   fragment   kind prio flags:u16  type:u32  sequence:u32  message length:u32
 //              + one slot: offset:u32  length:u32  zero:u64
-//              Its frame has no other message and no other fragment. With kExtensionFullFrames, it
-//              may have messages and a second fragment, all of one priority and with consecutive
-//              sequences: the end of one message, whole ones, and the start of the next.
+//              Its frame may have messages and a second fragment, all of one priority and with
+//              consecutive sequences: the end of one message, whole ones, and the start of the
+//              next.
 //   outcome    kind prio outcome:u16  first sequence:u32  count:u32  program:u32
 //              `program` is 0, but in outcome 5 (returned): the index of the program that has no
 //              room. These messages are their senders' again. Only to a peer whose hello offered
@@ -49,7 +49,7 @@
 //   run        kind prio count:u16  type:u32  first sequence:u32  length:u32
 //              Messages that differ in nothing but their sequences, which are consecutive, and
 //              their payloads: `count` times `length` bytes. It ends no later than the frame's
-//              1,024th message, and is sent only to a peer whose hello offered kFeatureRuns.
+//              1,024th message.
 //   hello      kind zero  protocol:u16  message bytes max:u32  message fragments max:u32
 //              frame bytes max:u32 (only in a frame of kind hello, which has this one record).
 //              `frame bytes max` is the longest frame that its sender takes, at least
@@ -62,9 +62,10 @@
 // encrypts (kHelloPlain). An end that offers nothing sends 0.
 //
 // Those 8 bits are used up. Further features are extensions, which an end offers in a ping of the
-// session: a bit for each one that it can read. It repeats the offer until that is acknowledged,
-// and its peer uses an extension once it has seen the offer. Unknown bits mean nothing. Releases up
-// to 0.4.0 send 0 and ignore the field. Encryption protects the offer like any other record.
+// session: a bit for each one that it can read. The offer goes with each window record until one is
+// acknowledged, so an end has the offer before it may send a message. Unknown bits mean nothing.
+// Encryption protects the offer like any other record. A peer that does not offer
+// kExtensionFullFrames is too old, and is refused.
 //
 // Each lane of a link has sessions, packet numbers, sequences and windows of its own, and its own
 // hellos. The hellos of lane 0 say how many lanes each end has (lanes_feature()), and the link has
@@ -130,10 +131,9 @@ enum class RecordKind : std::uint8_t {
   kRun = 9,
 };
 
-inline constexpr std::uint64_t kFeatureRuns = 1;     // reads records of kind run
+inline constexpr std::uint64_t kFeatureRuns = 1;     // reads records of kind run; required
 inline constexpr std::uint64_t kFeatureWaits = 2;    // reads how long a packet may have waited
 inline constexpr std::uint64_t kFeatureReturns = 8;  // takes messages back
-// Release e60434e6 offers 4 for lanes that come with the load. A link to it has one lane.
 inline constexpr std::uint64_t kFeatures = kFeatureRuns | kFeatureWaits;  // of every link
 inline constexpr unsigned kFeatureBits = 8;
 // The upper four of them count the lanes beside the first.

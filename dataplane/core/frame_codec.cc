@@ -75,7 +75,6 @@ namespace {
 bool is_offered(const FrameHeader& header, std::uint64_t extensions) {
   const unsigned flags = (extensions & kExtensionDelayedAcks) != 0 ? kFlagAckMayWait : 0;
   return (header.flags & ~flags) == 0 &&
-         (header.padding_bytes == 0 || (extensions & kExtensionFullFrames) != 0) &&
          (header.kind == static_cast<std::uint8_t>(FrameKind::kData) ||
           (header.flags | header.padding_bytes) == 0);
 }
@@ -244,8 +243,7 @@ FrameError check_records(std::span<const std::byte> frame, std::uint32_t trailer
   // that slot for a message that is due much later.
   shape.has_fragment = fragments > 0;
   if (shape.has_fragment && shape.data_records > 1 &&
-      ((limits.extensions & kExtensionFullFrames) == 0 || fragments > kFrameFragmentsMax ||
-       !succession.is_unbroken)) {
+      (fragments > kFrameFragmentsMax || !succession.is_unbroken)) {
     return FrameError::kRecord;
   }
   if (shape.data_records > 0) shape.asks_ack = shape.asks_ack_soon = true;

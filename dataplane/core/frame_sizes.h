@@ -6,8 +6,8 @@
 // ninth of them, held_frames_share(), for its next message, and early messages have the rest. So a
 // message of more fragments might never be complete, and is refused when it is offered.
 //
-// With kExtensionFullFrames, a fragment fills the room that its frame has. Only a message's first
-// and last may be shorter than fragment_bytes(), so it takes at most one frame more.
+// A fragment may fill the room that its frame has. Only a message's first and last may be shorter
+// than fragment_bytes(), so it takes at most one frame more.
 //
 // `frame_bytes_max` is at least kFrameBytesMaxLeast everywhere. `trailer_bytes` are those of the
 // session's seal.

@@ -318,10 +318,7 @@ void Link::cancel(SendStream& stream, std::uint64_t sequence) {
   const OutboundMessage message = stream.message(sequence);
   const bool was_sent = stream.was_sent(sequence);
   stream.cancel(sequence);
-  const std::uint32_t surely_whole =
-      uses(kExtensionFullFrames) ? kFirstFragmentBytesMin
-                                 : whole_bytes_max(path_.least_bytes(), seal_->trailer_bytes());
-  if (was_sent && message.length > surely_whole) {
+  if (was_sent && message.length > kFirstFragmentBytesMin) {
     // Its fragments stop here, if it went in such; a record of its own takes its place.
     if (sequence == stream.next) {
       ++stream.next;

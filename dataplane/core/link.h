@@ -158,6 +158,8 @@ class Link {
   bool is_sealed() const { return is_up() && seal_ != &checksum_; }
   // By its latest hello, the peer encrypts and this end does not, or the reverse.
   bool encrypts_otherwise() const { return encrypts_otherwise_; }
+  // The peer was refused, because its release is too old. This holds until it has been upgraded.
+  bool is_peer_outdated() const { return is_peer_outdated_; }
 
   // Of lane 0: how many lanes its session has (0: it is not up), since when, and all of that.
   std::uint32_t lanes() const { return is_up() ? lanes_ : 0; }
@@ -283,6 +285,9 @@ class Link {
   // The session that a frame belongs to. A frame of the next one begins it.
   enum class FrameSession : std::uint8_t { kNone, kPresent, kNext };
   FrameSession session_of(const FrameHeader& header) const;
+  bool has_offer() const { return uses(kExtensionFullFrames); }
+  [[gnu::cold]] FrameError on_early_frame(const ReceivedFrame& frame, const FrameHeader& header,
+                                          FrameSession session, Nanos now);
   [[gnu::cold]] std::size_t write_hello(std::span<std::byte> out);
   [[gnu::cold]] std::size_t write_close(std::span<std::byte> out);
   [[gnu::cold]] void note_candidate(SessionId peer, bool hears, const HelloRecord& record,
@@ -480,8 +485,9 @@ class Link {
   MessageTrace* trace_ = nullptr;
   bool wants_secret_ = false;
   bool encrypts_otherwise_ = false;  // the peer, by its latest hello
-  Nanos proof_time_;                 // not before
-  Nanos answer_time_;                // when a hello of a peer that hears us is answered again
+  bool is_peer_outdated_ = false;
+  Nanos proof_time_;   // not before
+  Nanos answer_time_;  // when a hello of a peer that hears us is answered again
   Nanos secret_end_ = kNever;
   Nanos retire_time_ = kNever;      // of the secret before the latest
   bool sends_with_secret_ = false;  // as install_secret() was told
@@ -519,9 +525,8 @@ class Link {
   std::uint8_t repeated_mask_ = 0;
   std::uint64_t extensions_ = 0;  // that both ends offer, as far as the peer has said so
   bool is_offer_due_ = false;     // ours is not acknowledged yet; it goes with each grant
-  bool may_send_runs_ = false;
-  bool tells_waits_ = false;  // so does the peer
-  bool returns_ = false;      // both ends take messages back
+  bool tells_waits_ = false;      // so does the peer
+  bool returns_ = false;          // both ends take messages back
   std::uint64_t close_number_ = 0;
   std::uint16_t close_reason_ = 0;
 

@@ -62,7 +62,10 @@ const std::byte* behind_controls(const std::byte* at, const std::byte* end) {
     return on_hello(header, load_record<HelloRecord>(frame.bytes.data() + kFrameHeaderBytes), now);
   }
   if (session == FrameSession::kNone) return FrameError::kSession;
-  if (session == FrameSession::kNext) begin_session(now);
+  if (session == FrameSession::kNext || !has_offer()) [[unlikely]] {
+    error = on_early_frame(frame, header, session, now);
+    if (error != FrameError::kNone) return error;
+  }
   return received_.is_new(header.packet_number) ? FrameError::kNone : FrameError::kDuplicate;
 }
 
@@ -70,7 +73,7 @@ const std::byte* behind_controls(const std::byte* at, const std::byte* end) {
 // and is no copy of a frame of the run.
 [[gnu::always_inline]] inline bool Link::continues_run(std::span<const std::byte> frame,
                                                        const FrameShape& previous) const {
-  if (frame.size() < kFrameBytesMin || previous.is_close) return false;
+  if (frame.size() < kFrameBytesMin || previous.is_close || !has_offer()) return false;
   const auto header = load_record<FrameHeader>(frame.data());
   return header.kind == static_cast<std::uint8_t>(FrameKind::kData) &&
          session_of(header) == FrameSession::kPresent &&
@@ -261,8 +264,6 @@ const std::byte* Link::postpone_controls(const std::byte* controls, const std::b
         in.is_told_all = load_record<CloseRecord>(at).reason == kCloseTellsAll;
         break;
       case RecordKind::kPing:
-        extensions_ |= load_record<PingRecord>(at).extensions & config_.extensions;
-        break;
       case RecordKind::kHello:
         break;
       default:

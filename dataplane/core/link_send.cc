@@ -3,11 +3,9 @@
 // Remembers a frame's messages as runs of sequences, so the cost is per frame, not per message.
 // Strictly by priority. Within a priority, lost messages go before new ones.
 //
-// Neighbours that are alike share a record where the peer reads runs. With kExtensionFullFrames, a
-// message that does not fit continues in the next frame: see put_new(). Without it, a message
-// that fits a frame of its own is never split, and a longer one goes as fragments of
-// fragment_bytes_, one a frame. A fragment sent again has the same bounds, or goes in parts, where
-// frames have become shorter.
+// Neighbours that are alike share a record. A message that does not fit continues in the next
+// frame: see put_new(). A fragment sent again has the same bounds, or goes in parts, where frames
+// have become shorter.
 #include <limits>
 
 #include "dataplane/core/link.h"
@@ -333,10 +331,9 @@ bool Link::put_repairs(std::uint8_t priority, FrameDraft& draft, SentPacket& pac
     draft.pieces[draft.piece_count++] = {messages.body(first).payload, length};
   } else {
     const std::uint64_t most =
-        may_send_runs_ && message.marks == 0
-            ? std::min<std::uint64_t>(
-                  {end - first, frame_messages_max_ - draft.messages, pieces_left})
-            : 1;
+        message.marks == 0 ? std::min<std::uint64_t>(
+                                 {end - first, frame_messages_max_ - draft.messages, pieces_left})
+                           : 1;
     count = note_alike(messages, message, first, first + most,
                        std::min<std::uint64_t>(credit, room), &draft.pieces[draft.piece_count]);
     // An empty payload may have no address, and the copy takes no such piece.
@@ -371,7 +368,7 @@ bool Link::put_repairs(std::uint8_t priority, FrameDraft& draft, SentPacket& pac
   if (packet.message_count == kPacketRunsMax || (stream.offset_next > 0 && draft.messages > 0))
     return false;
   const MessageQueue& messages = stream.messages();
-  const bool fills = uses(kExtensionFullFrames) && draft.messages == 0 && !stream.has_cut();
+  const bool fills = draft.messages == 0 && !stream.has_cut();
   const std::uint32_t most = fills ? path_frame_bytes_ : fragment_bytes_;  // of a fragment
   const std::uint64_t first = stream.next;
   std::uint64_t at = first, end = std::min(stream.tail, stream.message_limit);

@@ -25,6 +25,10 @@
 // An end expects that frame from one peer at a time. One that has named a number of ours keeps its
 // place against hellos that name none, which anybody can send: so a flood of them keeps no link
 // down.
+//
+// The hellos of a release that is too old look like ours. It shows itself by granting credit
+// without an offer (frame.h). That ends the session before we have sent a message. From then on
+// only a frame with an offer begins one, so the link stays down until the peer is upgraded.
 #include <algorithm>
 #include <utility>
 
@@ -113,7 +117,6 @@ void Link::begin_session(Nanos now) {
   extensions_ = unasked_bytes_ = 0;
   is_offer_due_ = config_.extensions != 0;
   begin_path();
-  may_send_runs_ = (candidate_features_ & config_.features & kFeatureRuns) != 0;
   tells_waits_ = (candidate_features_ & config_.features & kFeatureWaits) != 0;
   begin_window(now);
   returns_ = (candidate_features_ & config_.features & kFeatureReturns) != 0;
@@ -127,6 +130,29 @@ void Link::begin_session(Nanos now) {
   window_mask_ = 0xff;
   ++statistics_.sessions;
   sink_.on_link_state(config_.peer, LinkState::kUp);
+}
+
+// Takes an authentic frame that begins a session, or comes before the peer's offer is known.
+FrameError Link::on_early_frame(const ReceivedFrame& frame, const FrameHeader& header,
+                                FrameSession session, Nanos now) {
+  std::uint64_t offer = 0;
+  bool grants = false;
+  const std::byte* at = frame.bytes.data() + kFrameHeaderBytes;
+  for (const std::byte* const end = at + header.record_slots * kRecordSlotBytes; at < end;
+       at += slots_of(at) * kRecordSlotBytes) {
+    const auto kind = static_cast<RecordKind>(*at);
+    grants = grants || kind == RecordKind::kWindow;
+    if (kind == RecordKind::kPing) offer |= load_record<PingRecord>(at).extensions;
+  }
+  if ((offer & kExtensionFullFrames) == 0 && (grants || is_peer_outdated_)) {
+    if (session == FrameSession::kPresent) reset(now);
+    if (!std::exchange(is_peer_outdated_, true)) sink_.on_peer_outdated(config_.peer);
+    return FrameError::kVersion;
+  }
+  is_peer_outdated_ = false;
+  if (session == FrameSession::kNext) begin_session(now);
+  extensions_ = offer & (config_.extensions | kExtensionFullFrames);
+  return FrameError::kNone;
 }
 
 void Link::reply_hello(SessionId own, SessionId peer) {
@@ -213,7 +239,7 @@ FrameError Link::on_hello(const FrameHeader& header, const HelloRecord& record, 
       return FrameError::kNone;
     }
     if (seal == &checksum_) {
-      begin_session(now);
+      if (!is_peer_outdated_) begin_session(now);
       return FrameError::kNone;
     }
     // The peer shall know that we hear it, too. Now and then again, as the word may get lost.
@@ -242,7 +268,7 @@ FrameError Link::on_hello(const FrameHeader& header, const HelloRecord& record, 
   if (!is_first && !names_candidate && destination != own_session_) return FrameError::kSession;
   note_candidate(source, !is_first, record, header.packet_number);
   if (names_candidate) {
-    if (seal == &checksum_) begin_session(now);
+    if (seal == &checksum_ && !is_peer_outdated_) begin_session(now);
     return FrameError::kNone;
   }
   // An encrypting end keeps a number that no frame was closed for: forged hellos use up none.

@@ -42,7 +42,7 @@ struct LinkConfig {
   Nanos dead_after = milliseconds(1'000);  // silence from a peer that owes us something
   Nanos initial_rtt = milliseconds(1);     // at least: see Link::first_round_trip()
   Nanos probe_timeout_min = milliseconds(1);
-  std::uint64_t features = kFeatures;      // offered in hellos; an older release offers fewer
+  std::uint64_t features = kFeatures;      // offered in hellos
   std::uint64_t extensions = kExtensions;  // offered in each session
   // Pad a frame that is almost full, for ports that send frames of equal size in one system call.
   bool pads_frames = false;
@@ -86,8 +86,7 @@ struct LinkStatistics {
   std::uint64_t beyond_window = 0;       // the peer sent what it had no credit for
   std::uint64_t held_frames_full = 0;    // a frame was left unacknowledged for want of room
   std::uint64_t sessions = 0;            // how often the link came up
-  // Messages sent again although the first copy was acknowledged later. It has the place of an
-  // outcome 0, which earlier releases never counted.
+  // Messages sent again although the first copy was acknowledged later.
   std::uint64_t messages_resent_needlessly = 0;
   std::uint64_t outcomes[4] = {};  // by Outcome, from kDelivered on
   // 0 until the first measurement. Both outlast a session.
@@ -176,6 +175,8 @@ class LinkSink {
   // they must deliver next: the node needs the other buffers to receive at all.
   [[nodiscard]] virtual bool can_spare_frames() const { return true; }
   virtual void on_link_state(NodeId peer, LinkState state) = 0;
+  // Link::is_peer_outdated() has become true. It holds until the link is up again.
+  virtual void on_peer_outdated(NodeId /*peer*/) {}
   // From the peer's control process, for ours. Anybody who sees the wire can have sent it.
   virtual void on_handshake(NodeId /*peer*/, std::span<const std::byte> /*bytes*/) {}
   // An echo of the present session has come. Anybody who sees the wire can have sent it.

@@ -39,8 +39,7 @@ Node::Impl::Impl(const NodeConfig& node_config, Port& port, rte_mempool* mempool
       spare_buffers(mempool, node_config),
       library(node_config.security.tls_enabled
                   ? make_aead(node_config.security.fips ||
-                                  node_config.security.suite == AeadSuite::kAes256GcmRandomNonce,
-                              Impl::kernels().set)
+                              node_config.security.suite == AeadSuite::kAes256GcmRandomNonce)
                   : nullptr),
       first_port(port, mempool, stack_config(node_config, port), now),
       delivery(node_config.local_node.node_id, node_config.limits.message_bytes_max) {
@@ -378,6 +377,7 @@ void Node::report(NodeReport& out) const {
     row.has_stalled = link.has_stalled();
     row.cipher = cipher_of(link);
     row.encrypts_otherwise = link.state() != LinkState::kUp && link.encrypts_otherwise();
+    row.is_peer_outdated = link.state() != LinkState::kUp && link.is_peer_outdated();
     row.frame_bytes_max = link.frame_bytes_max();
     row.peer_frame_bytes_max = link.peer_frame_bytes_max();
     row.path_frame_bytes = static_cast<std::uint16_t>(link.path_frame_bytes());
@@ -405,6 +405,7 @@ bool Node::is_port_up() const { return impl_->first_port.is_up.load(std::memory_
 bool Node::is_second_port_up() const {
   return impl_->second_port != nullptr && impl_->second_port->is_up.load(std::memory_order_relaxed);
 }
+std::uint64_t Node::take_outdated_peers() { return impl_->newly_outdated.exchange(0); }
 std::uint64_t Node::links_up() const { return impl_->links_up.load(std::memory_order_relaxed); }
 Port& Node::port() { return impl_->first_port.port; }
 rte_mempool* Node::pool() const { return impl_->pool; }

@@ -162,6 +162,8 @@ class Node final : public Pollable {
   bool is_port_up() const;  // the first
   bool is_second_port_up() const;
   std::uint64_t links_up() const;
+  // Likewise: the peers that were refused for their release since the last call.
+  std::uint64_t take_outdated_peers();
   Port& port();
   rte_mempool* pool() const;
 

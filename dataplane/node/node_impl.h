@@ -93,6 +93,9 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
     if (Endpoint* system = delivery.system()) system->on_handshake(peer, bytes);
   }
   void on_echo(NodeId peer, Echo echo) override;
+  void on_peer_outdated(NodeId peer) override {
+    newly_outdated |= std::uint64_t{1} << (peer.value - 1);
+  }
   AeadLibrary* aead() override { return library.get(); }
   const Kernels& kernels() const override {
     return config.kernels == nullptr ? best_kernels() : *config.kernels;
@@ -197,7 +200,8 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
   bool is_leaving = false;
   std::uint64_t changes = 0;
 
-  std::atomic<std::uint64_t> links_up{0};  // for other threads to read
+  std::atomic<std::uint64_t> links_up{0};        // for other threads to read
+  std::atomic<std::uint64_t> newly_outdated{0};  // for another thread to take
 
   UnknownSourceSink* unknown_source_sink = nullptr;
   SourceShares unknown_sources;  // that it was told of in this second

@@ -39,7 +39,7 @@ struct ControlStatistics {
   std::uint64_t messages_refused = 0;  // of other nodes' control processes: no room for them
 };
 
-// How the frames of a link's session are closed. Releases that don't report it leave 0.
+// How the frames of a link's session are closed. kUnknown: the link is not up.
 enum class LinkCipher : std::uint8_t {
   kUnknown,
   kPlain,
@@ -53,7 +53,7 @@ struct NodeReport {
 
   struct PortRow {
     bool is_up = false;
-    std::uint16_t mtu = 0;  // that the port took; 0 from a dataplane that does not tell
+    std::uint16_t mtu = 0;  // that the port took
     std::uint32_t queue_count = 0;
     Nanos since;  // of is_up
     PortStatistics statistics;
@@ -70,16 +70,12 @@ struct NodeReport {
     LinkState state = LinkState::kConnecting;
     bool has_stalled = false;  // messages wait here for a program that does not read
     LinkCipher cipher = LinkCipher::kUnknown;
-    bool encrypts_otherwise = false;  // not up, and see Link::encrypts_otherwise()
-    // As Link::path_frame_bytes(); 0 from a dataplane that does not tell.
-    std::uint16_t path_frame_bytes = 0;
-    // That are up. 0 while the link is not, and from a dataplane that does not tell.
-    std::uint8_t lanes = 0;
-    // Frames go to the second endpoint that the peer is configured with. False from a dataplane
-    // that does not tell.
-    bool is_at_second = false;
-    // Age of the last frame in milliseconds, and one more; 0 while the link is not up, and from a
-    // dataplane that does not tell.
+    bool encrypts_otherwise = false;     // not up, and see Link::encrypts_otherwise()
+    bool is_peer_outdated = false;       // not up, and see Link::is_peer_outdated()
+    std::uint16_t path_frame_bytes = 0;  // as Link::path_frame_bytes()
+    std::uint8_t lanes = 0;              // that are up; 0 while the link is not
+    bool is_at_second = false;  // frames go to the second endpoint that the peer is configured with
+    // Age of the last frame in milliseconds, and one more; 0 while the link is not up.
     std::uint32_t silence_ms = 0;
     bool has_echoes = false;  // the link is up, and both of its paths are tested
     std::array<std::uint32_t, 2> path_silent_seconds{};  // see PathWatch::silent_seconds()

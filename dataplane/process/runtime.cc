@@ -18,6 +18,7 @@
 #include "absl/strings/str_format.h"
 #include "dataplane/base/check.h"
 #include "dataplane/core/frame.h"
+#include "dataplane/core/outdated_peer.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/lanes/lane_nodes.h"
 #include "dataplane/net/stack.h"
@@ -313,6 +314,10 @@ struct Runtime::Impl {
                                (links & left & -left) != 0 ? "up" : "down"));
     }
     links_seen_up = links;
+    for (std::uint64_t left = nodes->node(0).take_outdated_peers(); left != 0; left &= left - 1) {
+      on_event(absl::StrCat("link     node ", std::countr_zero(left) + 1, kOutdatedPeer));
+    }
+    for (const std::string& text : server->take_notices()) on_event("program  " + text);
   }
 
   void serve() {

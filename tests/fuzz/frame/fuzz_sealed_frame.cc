@@ -5,7 +5,8 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   static const auto kLibrary = ringroad::make_ipsec_mb();
-  ringroad::fuzz::FuzzedLink link(size % 2 == 1 ? ringroad::kFeatures : 0, kLibrary.get());
+  ringroad::fuzz::FuzzedLink link(size % 2 == 1 ? ringroad::kFeatures : ringroad::kFeatureRuns,
+                                  kLibrary.get());
   ringroad::fuzz::feed_frames(link, {data, size});
   return 0;
 }

@@ -240,7 +240,7 @@ TEST_P(NodeEchoes, BlameNoPathOfALinkThatIsDown) {
   EXPECT_FALSE(was_silent_);
 }
 
-// Such a peer does not offer the extension, like release 0.4.0.
+// Such a peer does not offer the extension.
 TEST_P(NodeEchoes, AreNotSentToAPeerThatKnowsOneAddress) {
   knows_one_address_ = true;
   start();

@@ -461,10 +461,7 @@ void LinkWorld::check_sent(std::size_t from, std::span<const std::byte> frame) {
   }
   if (header.kind != static_cast<std::uint8_t>(FrameKind::kData)) return;
   if (scenario_.link.encrypts) fail("a plain frame of an encrypting link");
-  if (test::has_run(frame)) {
-    ++report_.frames_with_runs;
-    if (scenario_.features[1 - from] == 0) fail("a run for a node that reads none");
-  }
+  if (test::has_run(frame)) ++report_.frames_with_runs;
   const FrameLimits limits{.self = NodeId{header.destination_node},
                            .peer = NodeId{header.source_node},
                            .message_bytes_max = scenario_.link.message_bytes_max,

@@ -8,7 +8,7 @@
 //   - kDelivered: the receiver took it. kNoReceiver: it refused it. kNotSent: it never saw it;
 //   - held frames never exceed their limit, and each is released once;
 //   - no key and nonce close two frames;
-//   - no frame is longer than its receiver takes, or uses what an older release cannot read;
+//   - no frame is longer than its receiver takes, or uses what it has not offered;
 //   - once the faults end, everything ends within a bound of virtual time;
 //   - a link allocates nothing after construction (the program counts).
 // A message's payload is freed at its outcome. So a later access is an error under
@@ -33,7 +33,7 @@ struct Scenario {
   std::uint64_t seed = 1;
   LinkConfig link;                         // of both ends, but for self and peer
   std::uint32_t frame_bytes_max_of_1 = 0;  // node 1's, where it is another than link's
-  // The features that each node offers: an older release offers less.
+  // What each node offers.
   std::array<std::uint64_t, 2> features{kFeatures, kFeatures};
   std::array<std::uint64_t, 2> extensions{kExtensions, kExtensions};
   Nanos poll_interval{};  // of a node's port: what arrives meanwhile is received as a run

@@ -38,7 +38,7 @@ struct Shape {
   std::vector<std::uint32_t> message_bytes_by_node;  // empty: all have `message_bytes`
   double loss_share = 0;
   std::uint32_t frame_bytes = 8'192;
-  // Nodes of earlier releases know no returns.
+  // Whether they offer kFeatureReturns.
   bool senders_take_returns = true, receiver_returns = true;
 };
 

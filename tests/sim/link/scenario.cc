@@ -80,13 +80,14 @@ Scenario draw_scenario(std::uint64_t seed, std::uint32_t messages) {
   s.restart_ppm = pick(prng, {0u, 0u, 0u, 2'000u});
   s.forget_ppm = pick(prng, {0u, 0u, 5'000u});
   if (prng.below(3) == 0) s.frame_bytes_max_of_1 = pick(prng, {512u, 1'472u, 8'972u});
-  for (std::uint64_t& features : s.features) features = pick(prng, {std::uint64_t{0}, kFeatures});
+  for (std::uint64_t& features : s.features) features = pick(prng, {kFeatureRuns, kFeatures});
   s.alike_ppm = pick(prng, {0u, 900'000u, 990'000u});
   link.encrypts = prng.below(2) == 0;
   s.renew_ppm = pick(prng, {0u, 100u, 20'000u});
   link.backs_off_on_loss = prng.below(2) == 0;
   link.copied_frames_max = pick(prng, {0u, 20u, 300u});
-  for (std::uint64_t& offered : s.extensions) offered = prng.below(4) == 0 ? 0 : kExtensions;
+  for (std::uint64_t& offered : s.extensions)
+    offered = prng.below(4) == 0 ? kExtensionFullFrames : kExtensions;
   link.pads_frames = prng.below(2) == 0;
   s.poll_interval = microseconds(pick(prng, {0, 5, 100}));
   s.are_frames_borrowed = prng.below(2) == 0;

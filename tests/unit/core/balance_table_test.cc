@@ -129,8 +129,8 @@ TEST(BalanceTable, AWriterThatDiedInTheMiddleHoldsNobodyUp) {
   EXPECT_EQ(read.words[1], 2u);
 }
 
-// Programs of several releases must find the same node for a key. The values are of e60434e6.
-TEST(BalanceKey, HasTheHashOfEarlierReleases) {
+// Programs of several releases must find the same node for a key.
+TEST(BalanceKey, HasAFixedHash) {
   const char key[] = "s\351ssion-\3770123456789";
   EXPECT_EQ(BalanceCaller::hash_key(key, 0), 0u);
   EXPECT_EQ(BalanceCaller::hash_key(key, 3), 0xf7ed'4f2b'5eeb'c259u);

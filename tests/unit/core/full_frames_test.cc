@@ -13,9 +13,7 @@ namespace {
 
 constexpr std::size_t kFullFrameBytes = 1'432;
 
-LinkConfig socket_config(std::uint64_t extensions = kExtensions) {
-  return {.features = kFeatureRuns, .extensions = extensions, .pads_frames = true};
-}
+LinkConfig socket_config() { return {.features = kFeatureRuns, .pads_frames = true}; }
 
 // Offers about 100 frames of messages. Returns their payloads.
 std::string offer_stream(End& from, std::size_t least, std::size_t most) {
@@ -117,18 +115,6 @@ TEST(FullFrames, DeliveredFramesOfARunMakeRoomForItsNextOnes) {
   EXPECT_GT(pair.b->received().size(), 61 * 1'300u);
 }
 
-// Releases up to 0.4.0 offer nothing, and refuse frames that use an extension.
-TEST(Extensions, OnlyThoseThatThePeerOffersAreUsed) {
-  for (const std::uint64_t offered :
-       {std::uint64_t{0}, kExtensionDelayedAcks, std::uint64_t{1} << 63}) {
-    ConnectedPair pair(socket_config(), socket_config(offered));
-    offer_stream(*pair.a, 640, 1'380);
-    const std::vector<Frame> frames = pair.a->poll(pair.now);
-    EXPECT_GT(sizes_before_last(frames).size(), 10u);
-    EXPECT_THAT(pair.b->receive_run(frames, pair.now), testing::Each(FrameError::kNone));
-  }
-}
-
 TEST(Extensions, ALostOfferIsRepeated) {
   LinkPair pair(socket_config(), socket_config());
   for (int round = 0; round < 10; ++round) {
@@ -145,7 +131,7 @@ TEST(Extensions, ALostOfferIsRepeated) {
 }
 
 TEST(Extensions, AFrameWithFragmentsHasConsecutiveMessages) {
-  const auto check = [](std::uint64_t offered, std::uint32_t second, const auto&... more) {
+  const auto check = [](std::uint32_t second, const auto&... more) {
     const FrameHeader header{.kind = static_cast<std::uint8_t>(FrameKind::kData),
                              .source_node = 2,
                              .destination_node = 1,
@@ -158,19 +144,17 @@ TEST(Extensions, AFrameWithFragmentsHasConsecutiveMessages) {
                      .message = {.kind = 2, .sequence = 7, .length = 9}, .offset = 8, .length = 1},
                  whole, more...);
     FrameShape shape{.header = load_record<FrameHeader>(frame.data())};
-    return check_records(frame, kChecksumBytes, {.message_bytes_max = 9, .extensions = offered},
-                         shape);
+    return check_records(frame, kChecksumBytes, {.message_bytes_max = 9}, shape);
   };
   const auto start = [](std::uint32_t sequence, std::uint8_t priority = 0) {
     return FragmentRecord{
         .message = {.kind = 2, .priority = priority, .sequence = sequence, .length = 9},
         .length = 1};
   };
-  EXPECT_EQ(check(kExtensions, 8, start(9)), FrameError::kNone);
-  EXPECT_EQ(check(0, 8), FrameError::kRecord);
-  EXPECT_EQ(check(kExtensions, 9), FrameError::kRecord);
-  EXPECT_EQ(check(kExtensions, 8, start(9, 1)), FrameError::kRecord);
-  EXPECT_EQ(check(kExtensions, 8, start(9), start(10)), FrameError::kRecord);
+  EXPECT_EQ(check(8, start(9)), FrameError::kNone);
+  EXPECT_EQ(check(9), FrameError::kRecord);
+  EXPECT_EQ(check(8, start(9, 1)), FrameError::kRecord);
+  EXPECT_EQ(check(8, start(9), start(10)), FrameError::kRecord);
 }
 
 // Each frame arrives by itself. Returns the positions of those that were answered at once.

@@ -45,10 +45,6 @@ TEST(Lane, ALinkHasAsManyAsTheEndWithFewer) {
   pair.connect();
   EXPECT_EQ(pair.a->link->lanes(), 3u);
   EXPECT_EQ(pair.b->link->lanes(), 3u);
-  LinkConfig released;
-  released.features |= 4;  // e60434e6 with several io lcores
-  const ConnectedPair with_released(of_lane(0), released);
-  EXPECT_EQ(with_released.a->link->lanes(), 1u);
 }
 
 TEST(Lane, IsClosedUnlessTheSessionOfLaneZeroHasIt) {

@@ -11,13 +11,6 @@ namespace {
 
 using Counts = std::vector<std::uint32_t>;
 
-LinkConfig with_features(std::uint64_t features) {
-  LinkConfig config;
-  config.features = features;
-  return config;
-}
-LinkConfig older_release() { return with_features(0); }
-
 // Payload `i` of a row in which each can be told from its neighbours.
 std::string letter(std::size_t i, std::size_t length = 1) {
   return std::string(length, static_cast<char>('a' + i % 26));
@@ -103,21 +96,17 @@ TEST(RunRecord, AMessageInPiecesHasARecordOfItsOwn) {
 
 // A frame has room to note so many pieces; what does not fit goes in the next.
 TEST(RunRecord, MessagesInAsManyPiecesAsMayBeTravelAmongOrdinaryOnes) {
-  for (const std::uint64_t features : {std::uint64_t{0}, kFeatures}) {
-    LinkConfig config = with_features(features);
-    config.frame_bytes_max = 8'972;
-    ConnectedPair pair(config);
-    const InPieces most(kMessagePiecesMax);
-    std::string expected;
-    for (int round = 0; round < 5; ++round) {
-      send_letters(*pair.a, 300);
-      most.send(*pair.a);
-      expected += letters(300) + most.text();
-    }
-    pair.settle();
-    EXPECT_EQ(pair.b->received(), expected);
-    pair.a->expect_delivered(5 * 301);
+  ConnectedPair pair({.frame_bytes_max = 8'972});
+  const InPieces most(kMessagePiecesMax);
+  std::string expected;
+  for (int round = 0; round < 5; ++round) {
+    send_letters(*pair.a, 300);
+    most.send(*pair.a);
+    expected += letters(300) + most.text();
   }
+  pair.settle();
+  EXPECT_EQ(pair.b->received(), expected);
+  pair.a->expect_delivered(5 * 301);
 }
 
 TEST(RunRecord, AFrameTakesNoMoreEmptyMessagesThanItsReceiver) {
@@ -134,25 +123,23 @@ TEST(RunRecord, AFrameTakesNoMoreEmptyMessagesThanItsReceiver) {
 }
 
 TEST(RunRecord, AFrameTakesNoMoreMessagesThanItMay) {
-  for (const std::uint64_t features : {std::uint64_t{0}, kFeatures}) {
-    ConnectedPair pair(with_features(features));
-    pair.a->link->set_frame_messages_max(1);
-    send_letters(*pair.a, 5);
-    const auto alone = pair.a->poll(pair.now);
-    ASSERT_EQ(alone.size(), 5u);
-    for (const Frame& frame : alone) {
-      EXPECT_EQ(messages_by_record(frame), Counts{1});
-      pair.carry(frame, *pair.b);
-    }
-    pair.a->link->set_frame_messages_max(kBatchMessagesMax);
-    send_letters(*pair.a, 5);
-    const auto together = pair.a->poll(pair.now);
-    ASSERT_EQ(together.size(), 1u);
-    pair.carry(together[0], *pair.b);
-    EXPECT_EQ(pair.b->received(), "abcdeabcde");
-    pair.settle();
-    pair.a->expect_delivered(10);
+  ConnectedPair pair;
+  pair.a->link->set_frame_messages_max(1);
+  send_letters(*pair.a, 5);
+  const auto alone = pair.a->poll(pair.now);
+  ASSERT_EQ(alone.size(), 5u);
+  for (const Frame& frame : alone) {
+    EXPECT_EQ(messages_by_record(frame), Counts{1});
+    pair.carry(frame, *pair.b);
   }
+  pair.a->link->set_frame_messages_max(kBatchMessagesMax);
+  send_letters(*pair.a, 5);
+  const auto together = pair.a->poll(pair.now);
+  ASSERT_EQ(together.size(), 1u);
+  pair.carry(together[0], *pair.b);
+  EXPECT_EQ(pair.b->received(), "abcdeabcde");
+  pair.settle();
+  pair.a->expect_delivered(10);
 }
 
 TEST(RunRecord, ARunEndsWithTheFrameOfTheSmallerEnd) {
@@ -180,67 +167,7 @@ TEST(RunRecord, ARunEndsWithTheFrameOfTheSmallerEnd) {
   }
 }
 
-// ---- the same with and without runs ----
-
-// A mix of everything, with a receiver that is busy now and then and a wire that loses frames.
-void send_a_mix(LinkPair& pair) {
-  Prng prng{5};
-  for (int round = 0; round < 300; ++round) {
-    const auto priority = static_cast<std::uint8_t>(prng.below(3));
-    const std::uint32_t type = prng.below(5) == 0 ? 1'000 : 1;
-    const std::size_t length = std::size_t{prng.below(3)} * 7;
-    const auto owner = static_cast<std::uint16_t>(prng.below(2));
-    for (auto n = prng.below(40); n > 0; --n) {
-      ASSERT_EQ(pair.a->send(letter(n, length), priority, type, owner), SendResult::kAccepted);
-    }
-    pair.b->is_busy[prng.below(3)] = prng.below(3) == 0;
-    pair.b->burst_max = 1 + prng.below(40);
-    if (prng.below(8) == 0) pair.a->poll(pair.now);  // and lost
-    if (prng.below(8) == 0) pair.b->poll(pair.now);
-    pair.b->link->redeliver(pair.now);
-    pair.settle(static_cast<int>(prng.below(3)));
-  }
-  std::ranges::fill(pair.b->is_busy, false);
-  for (int i = 0; i < 100; ++i) {
-    pair.b->link->redeliver(pair.now);
-    pair.settle(10);
-  }
-}
-
-std::string received_of(const End& end, std::uint8_t priority) {
-  std::string all;
-  for (const End::Arrival& arrival : end.arrivals) {
-    if (arrival.priority == priority) all += arrival.payload + '|';
-  }
-  return all;
-}
-
-TEST(RunRecord, OrderOutcomesAndAccountsAreTheSameWithoutRuns) {
-  LinkPair with, without(older_release());
-  for (LinkPair* const pair : {&with, &without}) {
-    pair->connect();
-    send_a_mix(*pair);
-  }
-  EXPECT_GT(with.a->outcomes.size(), 5'000u);
-  EXPECT_EQ(with.a->outcomes.size(), with.a->next_token);
-  EXPECT_EQ(with.a->outcomes, without.a->outcomes);
-  for (std::uint8_t p = 0; p < 3; ++p) {
-    EXPECT_EQ(received_of(*with.b, p), received_of(*without.b, p)) << int{p};
-    EXPECT_EQ(with.a->link->unresolved(Priority{p}), 0u);
-  }
-  const auto accounts = [](const LinkPair& pair) {
-    const LinkStatistics& sent = pair.a->link->statistics();
-    const LinkStatistics& received = pair.b->link->statistics();
-    return std::vector{sent.messages_sent, sent.payload_bytes_sent, received.messages_received,
-                       received.payload_bytes_received, received.beyond_window};
-  };
-  EXPECT_EQ(accounts(with), accounts(without));
-  EXPECT_GT(with.a->link->statistics().messages_retransmitted, 0u);
-  EXPECT_LT(with.a->link->statistics().frame_bytes_sent,
-            without.a->link->statistics().frame_bytes_sent);
-}
-
-TEST(RunRecord, ASenderStopsAtTheSameCreditWithoutRuns) {
+TEST(RunRecord, ARunEndsWithTheCredit) {
   struct Case {
     std::uint32_t window_messages, window_bytes;
     std::uint64_t want;
@@ -252,26 +179,24 @@ TEST(RunRecord, ASenderStopsAtTheSameCreditWithoutRuns) {
       {64, 160, 16, Backpressure::kByteCredit},
   };
   for (const Case& c : cases) {
-    for (const std::uint64_t features : {std::uint64_t{0}, kFeatures}) {
-      LinkConfig config = with_features(features);
-      config.window_messages = c.window_messages;
-      config.window_bytes = c.window_bytes;
-      config.message_bytes_max = 100;
-      ConnectedPair pair(config);
-      pair.b->is_busy[1] = true;
-      for (std::size_t i = 0; i < 40; ++i) {
-        ASSERT_EQ(pair.a->send(letter(i, 10)), SendResult::kAccepted);
-      }
-      pair.settle();
-      EXPECT_EQ(pair.a->link->statistics().messages_sent, c.want);
-      EXPECT_EQ(pair.a->link->statistics().payload_bytes_sent, c.want * 10);
-      EXPECT_EQ(pair.a->link->backpressure(Priority{1}), c.why);
-      pair.b->is_busy[1] = false;
-      pair.b->link->redeliver(pair.now);
-      pair.settle();
-      EXPECT_EQ(pair.a->link->backpressure(Priority{1}), Backpressure::kNone);
-      pair.a->expect_delivered(40);
+    LinkConfig config;
+    config.window_messages = c.window_messages;
+    config.window_bytes = c.window_bytes;
+    config.message_bytes_max = 100;
+    ConnectedPair pair(config);
+    pair.b->is_busy[1] = true;
+    for (std::size_t i = 0; i < 40; ++i) {
+      ASSERT_EQ(pair.a->send(letter(i, 10)), SendResult::kAccepted);
     }
+    pair.settle();
+    EXPECT_EQ(pair.a->link->statistics().messages_sent, c.want);
+    EXPECT_EQ(pair.a->link->statistics().payload_bytes_sent, c.want * 10);
+    EXPECT_EQ(pair.a->link->backpressure(Priority{1}), c.why);
+    pair.b->is_busy[1] = false;
+    pair.b->link->redeliver(pair.now);
+    pair.settle();
+    EXPECT_EQ(pair.a->link->backpressure(Priority{1}), Backpressure::kNone);
+    pair.a->expect_delivered(40);
   }
 }
 
@@ -451,60 +376,10 @@ TEST(RunRecord, MalformedRunsAreRefused) {
   EXPECT_EQ(pair.b->arrivals.size(), 1'026u);
 }
 
-// ---- older releases ----
-
-TEST(RunRecord, AnOlderPeerGetsARecordForEachMessageAndSendsItsOwn) {
-  ConnectedPair pair(with_features(kFeatures), older_release());
-  for (End* const from : {pair.a.get(), pair.b.get()}) {
-    End& to = from == pair.a.get() ? *pair.b : *pair.a;
-    send_letters(*from, 3);
-    const auto frames = from->poll(pair.now);
-    ASSERT_EQ(frames.size(), 1u);
-    // Byte for byte what its release would have sent.
-    MessageRecord records[3];
-    for (std::uint32_t i = 0; i < 3; ++i) {
-      records[i].priority = 1;
-      records[i].type = 1;
-      records[i].sequence = i;
-      records[i].length = 1;
-    }
-    EXPECT_EQ(frames[0], frame_of(load_record<FrameHeader>(frames[0].data()), "abc", records[0],
-                                  records[1], records[2]));
-    pair.carry(frames[0], to);
-    EXPECT_EQ(to.received(), "abc");
-    pair.settle();
-    from->expect_delivered(3);
-  }
-}
-
-TEST(RunRecord, AHelloOffersRunsWhereAnOlderReleaseWroteNothing) {
-  for (const std::uint64_t features : {std::uint64_t{0}, kFeatures}) {
-    LinkPair pair(with_features(features));
-    const Frame hello = pair.a->poll(pair.now).at(0);
-    EXPECT_EQ(load_record<FrameHeader>(hello.data()).packet_number, features);
-  }
-}
-
 TEST(RunRecord, FeaturesOfANewerReleaseAreIgnored) {
-  ConnectedPair pair(with_features(kFeatures), with_features(~std::uint64_t{0}));
+  ConnectedPair pair({}, {.features = ~std::uint64_t{0}});
   send_letters(*pair.a, 3);
   EXPECT_EQ(messages_by_record(pair.a->poll(pair.now).at(0)), Counts{3});
-}
-
-TEST(RunRecord, APeerThatComesBackAsAnotherReleaseIsMetAnew) {
-  ConnectedPair pair;
-  for (const std::uint64_t features : {std::uint64_t{0}, kFeatures}) {
-    LinkConfig config = pair.b->link->config();
-    config.features = features;
-    pair.b = std::make_unique<End>(config, 33 + features, pair.now);
-    pair.settle();
-    ASSERT_EQ(pair.b->link->state(), LinkState::kUp);
-    send_letters(*pair.a, 3);
-    const Frame frame = pair.a->poll(pair.now).at(0);
-    EXPECT_EQ(has_run(frame), features != 0);
-    pair.carry(frame, *pair.b);
-    EXPECT_EQ(pair.b->received(), "abc");
-  }
 }
 
 }  // namespace

@@ -50,6 +50,46 @@ Frame plain_frame(FrameKind kind, std::uint32_t source, std::uint32_t destinatio
 
 FrameHeader header_of(const Frame& frame) { return load_record<FrameHeader>(frame.data()); }
 
+// An outdated peer makes no offer.
+TEST(OutdatedPeer, GetsNoMessageAndStaysDownUntilItIsUpgraded) {
+  for (const LinkConfig& config : {LinkConfig{}, encrypting()}) {
+    for (const bool is_first : {false, true}) {
+      SCOPED_TRACE(testing::Message() << config.encrypts << is_first);
+      LinkConfig outdated = config;
+      outdated.extensions = 0;
+      LinkPair pair(is_first ? outdated : config, is_first ? config : outdated);
+      End& ours = is_first ? *pair.b : *pair.a;
+      std::unique_ptr<End>& peer = is_first ? pair.a : pair.b;
+      std::uint64_t secret = 1;
+      const auto run = [&](int rounds, const auto& check) {
+        for (int round = 0; round < rounds; ++round) {
+          if (ours.link->wants_secret()) share_secret(pair, ++secret);
+          pair.now = pair.now + milliseconds(5);
+          for (End* const end : {&ours, peer.get()}) end->link->on_time(pair.now);
+          peer->receive_run(ours.poll(pair.now), pair.now);
+          ours.receive_run(peer->poll(pair.now), pair.now);
+          check();
+        }
+      };
+      run(10, [&] { (void)ours.send("early"); });
+      run(2'000, [&] {
+        ASSERT_TRUE(ours.link->is_peer_outdated());
+        ASSERT_NE(ours.link->state(), LinkState::kUp);
+      });
+      EXPECT_EQ(peer->received(), "");
+
+      LinkConfig upgraded = peer->link->config();
+      upgraded.extensions = kExtensions;
+      peer = std::make_unique<End>(upgraded, 33, pair.now);
+      run(1'000, [] {});
+      EXPECT_FALSE(ours.link->is_peer_outdated());
+      ASSERT_EQ(ours.send("late"), SendResult::kAccepted);
+      run(10, [] {});
+      EXPECT_EQ(peer->received(), "late");
+    }
+  }
+}
+
 TEST(SealedLink, ComesUpWithASecretAndHidesAll) {
   LinkPair pair(encrypting());
   pair.settle(5);
