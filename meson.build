@@ -1,5 +1,5 @@
 project('ringroad', 'cpp', 'c',
-  version: '0.5.0',
+  version: '0.6.0',
   meson_version: '>=1.0',
   license: 'Apache-2.0',
   default_options: ['cpp_std=c++20', 'c_std=c11', 'warning_level=3',
@@ -129,6 +129,7 @@ absl_status_dep = [dependency('absl_status', include_type: 'system'),
                    dependency('absl_strings', include_type: 'system'),
                    dependency('absl_str_format', include_type: 'system')]
 absl_container_dep = [dependency('absl_flat_hash_map', include_type: 'system')]
+absl_time_dep = dependency('absl_time', include_type: 'system')
 absl_btree_dep = dependency('absl_btree', include_type: 'system')
 # asio 1.22 knows of clang's coroutines only by their experimental name. clang-tidy reads the
 # options of gcc's build, too.

@@ -218,6 +218,10 @@ void Agent::on_directory(std::string_view key, const Address& address, bool came
   for (const auto& source : sources) source->on_directory(key, address, came);
 }
 
+void Agent::on_other_version(const std::string& why) {
+  for (const auto& source : sources) source->end(DIST_AGENT_UNAVAILABLE, why);
+}
+
 void Agent::on_synced() {
   for (const auto& source : sources) source->on_synced();
 }

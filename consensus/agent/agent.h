@@ -37,10 +37,8 @@ struct LiveNote {
 struct Hold {
   machine::StreamId stream;
   machine::LeaseId lease;
-  std::uint32_t ticket = 0;    // of a claim; of a take below level 4, the attempt
+  std::uint32_t ticket = 0;    // of its claim
   std::uint32_t restores = 0;  // of the line. After another one, the position may be another job's
-
-  bool is_claim() const { return ticket > machine::kAttemptsMax + 1; }
 };
 
 // How a handler gives up a job.
@@ -141,6 +139,8 @@ class Source : public std::enable_shared_from_this<Source> {
   virtual void on_named() {}
   virtual void on_directory(std::string_view /*key*/, const Address& /*address*/, bool /*came*/) {}
   virtual void on_synced();
+  // What next() returns once the queue is empty.
+  void end(dist_agent_error_t error, std::string why);
   // And what it tells the one that is meant.
   virtual void on_note(const Address& /*from*/, const Note& /*note*/) {}
   virtual void on_outcome(dist_net_outcome_t /*outcome*/) {}
@@ -165,8 +165,6 @@ class Source : public std::enable_shared_from_this<Source> {
   virtual bool admits(Message& /*entry*/, bool is_whole) { return is_whole; }
   // Entries keep their order, also while the pieces of one are read.
   void push(std::unique_ptr<Message> message);
-  // What next() returns once the queue is empty.
-  void end(dist_agent_error_t error, std::string why);
   // This node cannot return an entry of the stream, so trying again would not help.
   void end_as_too_large(const std::string& stream);
   // Ends it if the cluster was restored since it began: its positions are another history's.
@@ -309,6 +307,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
  private:
   void on_note(const Address& sender, std::uint32_t type, const Note& note) override;
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
+  void on_other_version(const std::string& why) override;
   void on_rights() override { presence_.on_rights(); }
   MessagePointer spare_message();
   void on_directory(std::string_view key, const Address& address, bool came);
@@ -358,8 +357,6 @@ dist_agent_error_t delete_dead_letter(Agent& agent, const std::string& queue, st
                                       bool resubmits, Nanos deadline);
 dist_agent_error_t set_queue(Agent& agent, const std::string& queue,
                              const machine::QueueRules& rules, std::uint32_t which, Nanos deadline);
-// As an error of `what`, from a request of level 7.
-dist_agent_error_t fail_of_jobs(const Reply& reply, const std::string& what);
 // job_watcher.cc
 dist_agent_error_t watch_jobs(Agent& agent, SourceOut source);
 dist_agent_error_t await_result(Agent& agent, const std::string& queue, std::uint64_t id,

@@ -61,7 +61,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
     std::shared_ptr<Author> author;
     Nanos deadline;
     std::uint64_t position = 0;
-    Kind kind = Kind::kPublish;  // or kPost, which needs level 4
+    Kind kind = Kind::kPublish;  // or kPost
     bool has_terms = false;
     State state = State::kWaiting;
     Buffer entries = {};

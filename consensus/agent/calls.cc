@@ -37,7 +37,7 @@ constexpr std::size_t kServedNamesMax = 4096;
 constexpr Nanos kLeaseDelay = milliseconds(100);
 // Agents attach again so soon after their node has restarted.
 constexpr Nanos kAttachTime = milliseconds(500);
-// Releases before 0.5.0 do not answer kAskArrived.
+// A callee that may have lost the reply does not answer kAskArrived.
 constexpr int kQuestionsMax = 10;
 constexpr Nanos kQuestionPause = milliseconds(200);
 

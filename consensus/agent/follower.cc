@@ -42,7 +42,6 @@ class Follower : public Hearer {
       if (is_wanted(text_in(item.name))) found.emplace(text_in(item.name), item.last);
     });
     const bool has_mark = error == DIST_AGENT_OK && how.kind == DIST_AGENT_TOPIC && !name_.empty();
-    if (error == DIST_AGENT_UNSUPPORTED) error = DIST_AGENT_OK;  // live topics need no streams
     if (found.size() > kCursorsMax) return fail(DIST_AGENT_FULL, too_many());
     if (error == DIST_AGENT_OK && how.from == DIST_AGENT_FROM_POSITION && name_.empty()) {
       std::uint64_t last = 0;
@@ -458,8 +457,7 @@ class Results final : public Follower {
   Nanos declared_at_ = line().now();
 };
 
-// The agent is a named follower of its stream. Only a submit makes that, since the first stream
-// raises the cluster's level.
+// The agent is a named follower of its stream. Only a submit makes that.
 class KeptResults final : public Follower {
  public:
   explicit KeptResults(const std::shared_ptr<Agent>& agent)

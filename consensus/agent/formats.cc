@@ -4,6 +4,7 @@
 #include <array>
 
 #include "dataplane/base/text_bytes.h"
+#include "dataplane/base/utf8.h"
 
 namespace ringroad::agent {
 
@@ -30,20 +31,10 @@ void code_rest(C& c, B& data) {
   }
 }
 
-// Of the character at the front; 0 if it is no UTF-8 (RFC 3629, section 4), or a control character.
+// Of the character at the front; 0 if it is not UTF-8, or a control character.
 std::size_t character_bytes(std::string_view text) {
-  const auto lead = static_cast<unsigned char>(text[0]);
-  if (lead < 0x80) return lead < 0x20 || lead == 0x7f ? 0 : 1;
-  const std::size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-  if (lead < 0xc2 || lead > 0xf4 || text.size() < size) return 0;
-  std::uint32_t point = lead & (0x7fU >> size);
-  for (const char next : text.substr(1, size - 1)) {
-    if ((static_cast<unsigned char>(next) & 0xc0) != 0x80) return 0;
-    point = point << 6 | (static_cast<unsigned char>(next) & 0x3fU);
-  }
-  constexpr std::array<std::uint32_t, 5> kLeast = {0, 0, 0xa0, 0x800, 0x10000};
-  const bool is_surrogate = point >= 0xd800 && point <= 0xdfff;
-  return point < kLeast[size] || point > 0x10ffff || is_surrogate ? 0 : size;
+  const Utf8Character character = first_character(text);
+  return character.is_control() ? 0 : character.bytes;
 }
 
 // Most names are ASCII without wildcards, and each entry's sender is checked. This is one pass.

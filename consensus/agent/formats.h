@@ -8,14 +8,14 @@
 //           is failure 1, has pieces 1, sender size 1, sender, and then headers and data, or the
 //           size 4 of the pieces that hold them
 //
-// A note names its sender's recent change of the directory (directory.h) in a field that earlier
-// releases ignore: `part` of a call and of live events, and a reply's `time_left`, as the
+// A note names its sender's recent change of the directory (directory.h) in a field that has
+// no other use there: `part` of a call and of live events, and a reply's `time_left`, as the
 // nanoseconds above ReliableSender::kRetryTime.
 //
 // The index reads an entry's subject and data, too (machine/payload.h).
 //
 // A dead letter's last header is "Ringroad-Error: TEXT\r\n". Its `results` has that line's size 2,
-// and then a bit each for "of an inbox" and "the job's data is lost". Earlier releases write 0.
+// and then a bit each for "of an inbox" and "the job's data is lost". Stored ones may have 0.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +43,7 @@ inline constexpr std::size_t kNoteHeadBytes = 28, kEventHeadBytes = 16;
 // With its size in a row, the sender and the size of pieces.
 inline constexpr std::size_t kEntryHeadBytesMax = 4 + 32 + kNameBytesMax + 4;
 
-// Job ids stay below 2^53 for readers of JSON, and above those of earlier releases.
+// Job ids stay below 2^53 for readers of JSON, and above the counted ones in old stored data.
 inline constexpr std::uint64_t kJobIdsFirst = 2'000'000'000'000'000,
                                kJobIdsDrawn = 6'900'000'000'000'000;
 
@@ -56,7 +56,7 @@ struct Note {
     kNotServed,
     kEvents,
     kPiece,
-    // Releases before 0.5.0 ignore the following ones. calls.cc explains them. To a callee:
+    // calls.cc explains the following ones. To a callee:
     kAbandon,
     kRecall,
     kAskIdle,

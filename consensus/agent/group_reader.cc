@@ -91,7 +91,7 @@ void GroupReader::send_batch(const std::vector<StoredEntry>& entries) {
     const auto entry = std::ranges::lower_bound(entries, one.position, {}, &StoredEntry::position);
     const bool is_found = entry != entries.end() && entry->position == one.position;
     if (entry_time_ns != 0 && (!is_found || entry->time_ns != entry_time_ns)) continue;
-    // From level 7 on, the queue keeps a job's result even if no submitter waits for it.
+    // The queue keeps a job's result even if no submitter waits for it.
     if (!is_found || !ends_entry(one) || !is_of_queue() ||
         (entry->results == 0 && !is_agents_job(*entry))) {
       machine::append_item(one, value);
@@ -237,9 +237,7 @@ void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
     if (line_.now() < yields_until_) return end_round(kYieldStep);
   }
   yields_until_ = kNever;
-  may_read_ahead_ = reader.next().skip >= machine::kLevelBounds.value && !is_of_queue() &&
-                    !host_->has_acks() && !seen_.is_contended;
-  may_report_ = reader.next().skip >= machine::kLevelResults.value && host_->reports_spent();
+  may_read_ahead_ = !is_of_queue() && !host_->has_acks() && !seen_.is_contended;
   fetch_offers(reader, wanted(), std::bind_front(&GroupReader::on_fetched, shared_from_this()));
 }
 
@@ -268,7 +266,7 @@ void GroupReader::on_fetched(const Offers& offers, Fetched fetched) {
     host_->on_error({.error = fetched.error});
     return end_round(Line::kRetryPause);
   }
-  if (may_report_ && take_spent(offers, fetched)) return reserve_spent();
+  if (host_->reports_spent() && take_spent(offers, fetched)) return reserve_spent();
   for (const machine::OfferItem& offer : offers) {
     StoredEntry* const entry = entry_at(fetched, offer.position);
     if (entry == nullptr) break;

@@ -40,7 +40,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
     virtual bool has_acks() const { return true; }
     // Whether the reader may keep a waiting read at the node. If not, it polls.
     virtual bool may_wait() { return true; }
-    // If not, or below level 7, entries without attempts end without a report.
+    // If not, entries without attempts end without a report.
     virtual bool reports_spent() const { return false; }
     // Only one reader at a time gets an entry. Unless `on_end` gets true, it is reported again.
     virtual void report_spent(std::span<const Delivery> /*spent*/,
@@ -145,7 +145,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   std::uint32_t round_restores_ = 0;  // of the line, when the offers came
   std::uint64_t last_number_ = 0;     // of its own deliveries
   std::uint64_t maybe_lost_ = 0, maybe_deleted_ = 0;
-  bool may_read_ahead_ = false, may_report_ = false;
+  bool may_read_ahead_ = false;
   std::shared_ptr<ReadAhead> ahead_;  // only while the state is kBusy
   Nanos yields_until_ = kNever;
   std::deque<Batch> batches_;

@@ -37,7 +37,7 @@ bool take_job(std::uint64_t id, FoundJob& job) {
   return false;
 }
 
-// The index lacks the jobs from before level 4, and a few others. Those are searched.
+// The index lacks jobs that were stored without an id, and a few others. Those are searched.
 dist_agent_error_t find_job(Line& line, const std::string& stream, std::uint64_t id, Nanos deadline,
                             FoundJob& job) {
   if (id == 0) return no_such_job(stream, id);
@@ -46,9 +46,6 @@ dist_agent_error_t find_job(Line& line, const std::string& stream, std::uint64_t
       {.request = {.kind = Kind::kReadJob, .key = bytes_in(stream), .revision = job.indexed_id}},
       deadline);
   if (job.reply.ok()) return take_job(id, job) ? DIST_AGENT_OK : no_such_job(stream, id);
-  if (job.reply.error == DIST_REGISTRY_UNSUPPORTED) {
-    return fail_of_jobs(job.reply, job_words(stream, id));
-  }
   if (job.reply.error != DIST_REGISTRY_NOT_FOUND) return job.reply.fail(job_words(stream, id));
   job.indexed_id = {};
   const std::uint64_t last = job.reply.reader().next().number;
@@ -178,13 +175,6 @@ dist_agent_error_t purge_through(Agent& agent, const Message& last, Nanos deadli
 
 }  // namespace
 
-dist_agent_error_t fail_of_jobs(const Reply& reply, const std::string& what) {
-  if (reply.error != DIST_REGISTRY_UNSUPPORTED || !reply.reason().empty()) return reply.fail(what);
-  return fail(DIST_AGENT_UNSUPPORTED, what +
-                                          ": a member runs an earlier release, or is away since "
-                                          "the upgrade; next: ringroad cluster status");
-}
-
 dist_agent_error_t inspect_job(Agent& agent, const std::string& queue, std::uint64_t id,
                                Nanos deadline,
                                const std::function<void(const dist_agent_job_t&)>& visit) {
@@ -200,7 +190,7 @@ dist_agent_error_t inspect_job(Agent& agent, const std::string& queue, std::uint
     const std::string dead = stream_name(DIST_AGENT_DEAD_LETTERS, queue);
     error = find_job(agent.line(), dead, id, deadline, job);
     if (error == DIST_AGENT_DENIED)
-      error = DIST_AGENT_NOT_FOUND;  // among those of earlier releases
+      error = DIST_AGENT_NOT_FOUND;  // among those that the index lacks
     if (error == DIST_AGENT_OK) why = error_of_dead_letter(agent.line(), dead, job, deadline);
     state = DIST_AGENT_JOB_DEAD;
   }
@@ -288,11 +278,6 @@ dist_agent_error_t delete_dead_letter(Agent& agent, const std::string& queue, st
   if (const auto error = find_job(agent.line(), dead, id, deadline, letter))
     return error == DIST_AGENT_NOT_FOUND ? none() : error;
   if (resubmits) {
-    // An earlier level would take the job, and keep its letter.
-    const Reply level = agent.line().ask(
-        {.request = {.kind = Kind::kListQueues, .key = bytes_in(dead), .end = bytes_in(dead)}},
-        deadline);
-    if (!level.ok()) return fail_of_jobs(level, job_words(dead, id));
     std::shared_ptr<Source> source;
     std::vector<MessagePointer> read(1);
     std::uint64_t count = 0;
@@ -312,7 +297,7 @@ dist_agent_error_t delete_dead_letter(Agent& agent, const std::string& queue, st
                                     .after = letter.stream}},
                        deadline);
   if (reply.error == DIST_REGISTRY_NOT_FOUND) return resubmits ? DIST_AGENT_OK : none();
-  return reply.ok() ? DIST_AGENT_OK : fail_of_jobs(reply, job_words(dead, id));
+  return reply.ok() ? DIST_AGENT_OK : reply.fail(job_words(dead, id));
 }
 
 dist_agent_error_t list_job_page(Agent& agent, dist_agent_stream_t kind, const std::string& queue,
@@ -341,7 +326,7 @@ dist_agent_error_t list_job_page(Agent& agent, dist_agent_stream_t kind, const s
                                              .value = positions,
                                              .after = job.stream}},
                                 deadline);
-      if (!listed.ok()) return fail_of_jobs(listed, stream_words(stream));
+      if (!listed.ok()) return listed.fail(stream_words(stream));
     }
     machine::AnswerReader states = listed.reader();
     machine::JobItem state;
@@ -376,7 +361,7 @@ dist_agent_error_t set_queue(Agent& agent, const std::string& queue,
     reply = agent.line().ask(declaration(stream, default_keep(stream), true, keep), deadline);
     if (reply.ok()) reply = agent.line().ask(change, deadline);
   }
-  return reply.ok() ? DIST_AGENT_OK : fail_of_jobs(reply, stream_words(stream));
+  return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(stream));
 }
 
 }  // namespace ringroad::agent

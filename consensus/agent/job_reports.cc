@@ -7,14 +7,7 @@ namespace ringroad::agent {
 
 using machine::Verdict;
 
-// Below level 4 the nearest verdict stands in.
 JobReports::Row JobReports::row_of(const Hold& hold, machine::Settlement report) {
-  if (!hold.is_claim() && report.verdict > Verdict::kWorking) {
-    report.verdict = report.verdict == Verdict::kRetry    ? Verdict::kFailed
-                     : machine::ends_job(report.verdict)  ? Verdict::kDone
-                     : report.verdict == Verdict::kPassed ? Verdict::kUntried
-                                                          : Verdict::kWorking;
-  }
   report.attempt = hold.ticket;
   Row row{hold};
   machine::append_item(report, row.bytes);
@@ -23,8 +16,7 @@ JobReports::Row JobReports::row_of(const Hold& hold, machine::Settlement report)
 
 // Of its result: a submitter, or the queue, which keeps it.
 bool JobReports::has_reader(const Message& job) const {
-  return job.results != 0 ||
-         (agent_.line().level() >= machine::kLevelResults && !machine::is_inbox_name(stream_));
+  return job.results != 0 || !machine::is_inbox_name(stream_);
 }
 
 JobReports::Row JobReports::ending_of(const Message& job, Verdict verdict, Bytes result) const {
@@ -59,9 +51,8 @@ void JobReports::finish(const Message& job, Bytes result) {
     bool has_failed = false;
   };
   const bool has_submitter = job.results != 0;
-  const bool is_staged_twice = has_submitter && agent_.line().level() >= machine::kLevelResults;
   const std::string name = join(machine::kStagedPrefix, std::to_string(agent_.line().draw()));
-  const auto staging = std::make_shared<Staging>(Staging{std::move(row), is_staged_twice ? 2 : 1});
+  const auto staging = std::make_shared<Staging>(Staging{std::move(row), has_submitter ? 2 : 1});
   const auto on_staged = [reports = shared_from_this(), staging, name, has_submitter](
                              const std::string& staged, dist_agent_error_t error,
                              std::string_view) {
@@ -72,7 +63,7 @@ void JobReports::finish(const Message& job, Bytes result) {
   };
   const Nanos deadline = agent_.line().now() + Line::kPatience;
   agent_.appenders().stage(result, deadline, on_staged, name);
-  if (is_staged_twice)
+  if (has_submitter)
     agent_.appenders().stage(result, deadline, on_staged, join(name, machine::kSecondCopy));
 }
 
@@ -104,7 +95,6 @@ void JobReports::bury(const Message& job, std::string_view why, Verdict verdict)
     appender->add(author, draft);
     appender->go_on();
   };
-  if (!job.hold.is_claim()) return write();
   // It is also buried if that cannot be found out.
   const auto is_held = std::make_shared<bool>(true);
   list_jobs(
@@ -121,8 +111,7 @@ void JobReports::add_row(Row row) {
   Row* const last = rows_.size() > (is_sending_ ? 1 : 0) ? &rows_.back() : nullptr;
   const bool joins = last != nullptr && last->hold.stream == row.hold.stream &&
                      last->hold.lease == row.hold.lease &&
-                     last->hold.restores == row.hold.restores &&
-                     last->hold.is_claim() == row.hold.is_claim() && last->staged.empty() &&
+                     last->hold.restores == row.hold.restores && last->staged.empty() &&
                      row.staged.empty() && last->count < machine::kTakenMax &&
                      last->bytes.size() + row.bytes.size() <= agent_.line().value_bytes_max();
   if (!joins) return rows_.push_back(std::move(row));
@@ -150,7 +139,7 @@ void JobReports::send_first() {
   if (row.hold.restores != agent_.line().restores()) {
     return agent_.line().later({}, [kept = shared_from_this()] { kept->end_first(false); });
   }
-  agent_.line().ask({.request = {.kind = row.hold.is_claim() ? Kind::kReport : Kind::kSettle,
+  agent_.line().ask({.request = {.kind = Kind::kReport,
                                  .key = bytes_in(stream_),
                                  .end = bytes_in(row.staged),
                                  .value = row.bytes,

@@ -95,11 +95,11 @@ class JobWatcher final : public Source {
   }
 
   bool end_if_refused(const RegistryEnd& ended, const std::string& stream) {
-    if (ended.error != DIST_REGISTRY_DENIED && ended.error != DIST_REGISTRY_UNSUPPORTED &&
-        ended.error != DIST_REGISTRY_TOO_LARGE && ended.error != DIST_REGISTRY_NO_CONSENSUS) {
+    if (ended.error != DIST_REGISTRY_DENIED && ended.error != DIST_REGISTRY_TOO_LARGE &&
+        ended.error != DIST_REGISTRY_NO_CONSENSUS) {
       return false;
     }
-    const auto error = fail_of_jobs(Reply::of(ended), stream_words(stream));
+    const auto error = Reply::of(ended).fail(stream_words(stream));
     end(error, last_error());
     return true;
   }
@@ -183,7 +183,7 @@ dist_agent_error_t await_result(Agent& agent, const std::string& queue, std::uin
   Buffer value;
   const Reply look = agent.line().ask(which_have_ended(stream, {id}, value), soon());
   if (!look.ok()) {  // a timeout would say that the job has not ended
-    const auto error = fail_of_jobs(look, job);
+    const auto error = look.fail(job);
     return error == DIST_AGENT_TIMEOUT ? DIST_AGENT_UNAVAILABLE : error;
   }
   std::shared_ptr<Source> watcher;

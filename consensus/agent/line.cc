@@ -59,8 +59,7 @@ dist_agent_error_t Reply::fail(const std::string& what) const {
     case DIST_REGISTRY_NO_ROOM:
       return as(DIST_AGENT_FULL, reason.empty() ? text_of(error) : reason);
     case DIST_REGISTRY_UNSUPPORTED:
-      return as(DIST_AGENT_UNSUPPORTED,
-                reason.empty() ? "this node runs an earlier release; fix: upgrade it" : reason);
+      return as(DIST_AGENT_UNSUPPORTED, reason.empty() ? text_of(error) : reason);
     case DIST_REGISTRY_DENIED:
       return as(DIST_AGENT_DENIED, kDenial);
     case DIST_REGISTRY_COMPARE_FAILED:
@@ -91,6 +90,15 @@ void Line::begin(const Address& address, std::size_t message_bytes_max) {
   ask_for_rights();
 }
 
+void Line::on_reconnected(dist_net_error_t error) {
+  is_attached_ = error == DIST_NET_SUCCESS;
+  if (is_attached_) later({}, [this] { ask_for_rights(); });
+  client_.set_other_version(error == DIST_NET_VERSION);
+  if (error != DIST_NET_VERSION) return;
+  if (listener_ != nullptr) listener_->on_other_version(text_of(DIST_REGISTRY_OTHER_VERSION));
+  wake_all();
+}
+
 void Line::finish_questions(Nanos deadline, const std::function<bool()>& is_busy) {
   await(answered_, deadline, [&] {
     return !is_attached_ ||
@@ -106,15 +114,13 @@ void Line::drop_callbacks() {
 
 // ---- rights and patterns ----
 
-// A node of an earlier release refuses the question. It has no rights, and no live bindings.
+// The previous release's members list all rights only if the question has a body.
 void Line::ask_for_rights() {
   cancel(rights_timer_);
   ask({.verb = host::RegistryVerb::kRights, .body = bytes_in("all")},
       [this](const RegistryEnd& end) {
         cancel(rights_timer_);
-        if (end.error != DIST_REGISTRY_BAD_REQUEST) {
-          rights_timer_ = at(now() + kRightsInterval, [this] { ask_for_rights(); });
-        }
+        rights_timer_ = at(now() + kRightsInterval, [this] { ask_for_rights(); });
         if (end.error != DIST_REGISTRY_OK) return;
         may_share_types_ = text_in(end.body) == "all\n";
         const Rights before =
@@ -238,8 +244,12 @@ Reply Line::ask(const RegistryQuestion& question, Nanos deadline, bool is_interr
 
 dist_agent_error_t Line::wait(Signal& changed, Nanos deadline,
                               const std::function<bool()>& is_done) {
-  const bool is_in_time = await(changed, deadline, [&] { return is_interrupted_ || is_done(); });
+  const bool is_in_time = await(changed, deadline, [&] {
+    return is_interrupted_ || is_done() || client_.is_other_version();
+  });
   if (is_interrupted_) return fail(DIST_AGENT_INTERRUPTED, "the agent was interrupted");
+  if (client_.is_other_version() && !is_done())
+    return fail(DIST_AGENT_UNAVAILABLE, text_of(DIST_REGISTRY_OTHER_VERSION));
   return is_in_time ? DIST_AGENT_OK : DIST_AGENT_TIMEOUT;
 }
 

@@ -58,6 +58,8 @@ class Line {
     virtual void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) = 0;
     // The user's rights have changed.
     virtual void on_rights() = 0;
+    // The node has come back as another release, which refuses this library.
+    virtual void on_other_version(const std::string& /*why*/) {}
 
    protected:
     ~Listener() = default;
@@ -82,18 +84,13 @@ class Line {
 
   // How often the cluster was restored from a backup while this line was open.
   std::uint32_t restores() const { return client_.restores(); }
-  // Changes with each restore. 0: no reply has named it, as below level 5.
+  // Changes with each restore. 0: no reply has named it.
   std::uint64_t history() const { return client_.restore_tag(); }
   bool is_other_history(std::uint64_t seen) const {
     return seen != 0 && history() != 0 && seen != history();
   }
   // How long a write has taken lately. Timeouts add it, since the cluster may be far away.
   Nanos write_time() const { return write_time_; }
-  // The cluster's level is at least this. Some answers name it.
-  machine::Level level() const { return level_; }
-  void on_level(const RegistryEnd& end) {
-    if (end.error == DIST_REGISTRY_OK) level_ = machine::Level{end.reader().next().skip};
-  }
   // The highest revision of the registry that an answer has named.
   machine::Revision revision() const { return revision_; }
   const Address& address() const { return address_; }
@@ -120,7 +117,8 @@ class Line {
   void cancel(const Timer& timer) { timers_.erase(timer); }
 
   Reply ask(const RegistryQuestion& question, Nanos deadline, bool is_interruptible = true);
-  // DIST_AGENT_OK once `is_done()`, which whoever changes it signals; _TIMEOUT; or _INTERRUPTED.
+  // DIST_AGENT_OK once `is_done()`, which whoever changes it signals; _TIMEOUT; _INTERRUPTED; or
+  // _UNAVAILABLE at a node of another release.
   dist_agent_error_t wait(Signal& changed, Nanos deadline, const std::function<bool()>& is_done);
   dist_agent_error_t pause(Nanos time);
   void interrupt();
@@ -163,7 +161,8 @@ class Line {
   void on_end(const RegistryEnd& end);
   // Returns when the next pass is due.
   Nanos end_pass(Nanos now);
-  void ask_for_rights();
+  // After each attempt to attach again.
+  void on_reconnected(dist_net_error_t error);
   // They keep sources alive, and those the agent.
   void drop_callbacks();
 
@@ -179,11 +178,11 @@ class Line {
     RegistryClient::Place slot = 0;
   };
 
+  void ask_for_rights();
   void on_write_time(Nanos time);
 
   Listener* listener_ = nullptr;
   Address address_;
-  machine::Level level_;
   machine::Revision revision_;
   std::size_t inline_bytes_max_ = 0;
   std::optional<Courier> courier_;

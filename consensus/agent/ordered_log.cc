@@ -1,5 +1,5 @@
 // The ordered log of dist_net_propose(), as the topic with a reserved name. It is no stream of
-// consensus/stream: clusters of the first level and of the Byzantine mode have it, too.
+// consensus/stream: the Byzantine mode has it, too.
 #include <algorithm>
 #include <utility>
 

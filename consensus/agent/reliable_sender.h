@@ -42,7 +42,7 @@ class ReliableSender {
     Nanos first_sent_at, deadline;
   };
   using Map = std::map<std::uint64_t, Pending>;  // by token
-  // Later notes of the call join it, since releases before 0.5.0 need them in order.
+  // Later notes of the call join it, so that a receiver that is away costs one timer.
   struct Retry {
     std::set<std::uint64_t> tokens;
     std::size_t bytes = 0;

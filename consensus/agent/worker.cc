@@ -134,17 +134,14 @@ dist_agent_error_t Worker::give_up(const Message& job, const Failure& failure) {
     decline(job);
     return DIST_AGENT_OK;
   }
-  const bool is_new_level = line().level() >= machine::kLevelResults;
   const bool postpones = failure.verdict == Verdict::kPostponed;
   const bool is_chosen = failure.verdict == Verdict::kDead || failure.delay != machine::kBackoff;
-  if (failure.verdict == Verdict::kPassed ||
-      (postpones && !(is_new_level && job.hold.is_claim()))) {
+  if (failure.verdict == Verdict::kPassed) {
     // Repeated passes delay a job, which would let later messages of an inbox overtake it.
     report(job, is_inbox() && is_closed() ? Verdict::kUntried : Verdict::kPassed);
   } else if (!postpones && (job.is_last_attempt || failure.verdict == Verdict::kDead) &&
              !job.knows_revoked) {
-    reports_->bury(job, failure.why,
-                   is_chosen && is_new_level ? Verdict::kRejected : Verdict::kDead);
+    reports_->bury(job, failure.why, is_chosen ? Verdict::kRejected : Verdict::kDead);
   } else {
     reports_->add(job.hold,
                   {.position = job.position,
@@ -207,9 +204,7 @@ void Worker::forget(const Message& job) {
 // ---- starts ----
 
 void Worker::on_whole(MessagePointer message) {
-  if (!message->hold.is_claim() || (held_back_.empty() && !message->is_reserved)) {
-    return enqueue(std::move(message));
-  }
+  if (held_back_.empty() && !message->is_reserved) return enqueue(std::move(message));
   if (!held_back_.empty() && held_back_.back()->is_reserved) reserve_again(*message);
   held_back_.push_back(std::move(message));
   start_more();
@@ -280,7 +275,7 @@ void Worker::start_timeout(Message& job, Nanos now) {
 }
 
 void Worker::reserve_again(Message& job) {
-  if (!job.hold.is_claim() || std::exchange(job.is_reserved, true)) return;
+  if (std::exchange(job.is_reserved, true)) return;
   ++reserved_;
   renew(job, line().now());
 }
@@ -322,7 +317,6 @@ void Worker::ask_for_timeout() {
       {.request = {.kind = Kind::kListStreams, .key = bytes_in(stream_), .end = bytes_in(behind)},
        .consistency = DIST_REGISTRY_STALE},
       [worker = self<Worker>()](const RegistryEnd& end) {
-        worker->line().on_level(end);
         machine::StreamItem queue;
         if (end.error == DIST_REGISTRY_OK && end.reader().take(queue)) {
           worker->timeout_ = JobTimeout(queue.keep.patience);
@@ -371,8 +365,8 @@ void Worker::check_jobs(Nanos now) {
     has_returned_ = true;
     hold_back_ready();
     return_held_back();
-  } else if (ready != queue_.end() && first.hold.is_claim() && is_overdue(first.taken_at, now) &&
-             !running_.empty() && is_busy) {
+  } else if (ready != queue_.end() && is_overdue(first.taken_at, now) && !running_.empty() &&
+             is_busy) {
     starts_.reset(running_.size());
     hold_back_ready();
     for (const auto& job : held_back_) reserve_again(*job);
@@ -395,7 +389,7 @@ void Worker::check_holds() {
   std::vector<std::uint64_t> positions;
   machine::StreamId stream;
   for_each_started([&](const Message& job) {
-    if (!job.hold.is_claim() || job.is_revoked) return;
+    if (job.is_revoked) return;
     if (positions.empty()) stream = job.hold.stream;
     if (job.hold.stream == stream) positions.push_back(job.position);
   });

@@ -2,8 +2,7 @@
 //
 //   await work ─> claim ─> read ─> reserved ─> start confirmed ─> ready ─> running ─> report
 //
-// A claim starts as many jobs as start_limit.h allows, and those are ready at once. Below level 4
-// the worker asks by `take`, which starts all.
+// A claim starts as many jobs as start_limit.h allows, and those are ready at once.
 //
 // Invariants: jobs reach the program in the order of their claims. In `held_back_`, the reserved
 // jobs are the last ones.
@@ -121,11 +120,10 @@ class Worker final : public Source {
   std::set<Address> idle_askers_;
 
   Batch batch_;
-  machine::StreamId queue_id_;               // 0: below level 4
+  machine::StreamId queue_id_;
   std::uint32_t step_ = machine::kTakenMax;  // jobs that one reply holds
   bool is_asking_ = false, is_taking_ = false, may_have_jobs_ = false;
   std::uint64_t awaiting_ = 0;
-  Nanos old_node_until_;  // so long the node is taken not to know level 4
 };
 
 }  // namespace ringroad::agent

@@ -31,7 +31,7 @@ void Worker::on_note(const Address& from, const Note& note) {
   if (queued_bytes() > kWaitingCallsBytesMax) {
     return agent().tell(from, {.type = Note::Type::kNotServed,
                                .number = note.number,
-                               .part = 1,  // it is full. Callers before 0.5.0 ignore this
+                               .part = 1,  // it is full
                                .name = bytes_in(service_)});
   }
   if (!agent().open_calls.try_emplace({from, note.number}, OpenCall{call.get(), this}).second)

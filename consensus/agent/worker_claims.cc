@@ -10,9 +10,6 @@ namespace ringroad::agent {
 
 namespace {
 
-// A node of the first releases knows no queues.
-constexpr Nanos kUnsupportedPause = seconds(1);
-constexpr Nanos kOldNodeTime = seconds(5);
 // Jobs that are done sooner cost no question for their queue's timeout.
 constexpr Nanos kFirstCheck = milliseconds(20);
 constexpr std::uint32_t kTicketFirst = 1U << 31;
@@ -36,43 +33,34 @@ void Worker::maybe_ask() {
 }
 
 void Worker::await_work() {
-  const bool is_old_node = line().now() < old_node_until_;
-  const auto on_end = [worker = self<Worker>(), is_old_node](const RegistryEnd& end) {
-    worker->line().on_level(end);
+  const auto on_end = [worker = self<Worker>()](const RegistryEnd& end) {
     worker->may_have_jobs_ = end.reader().answer().count > 0;
     worker->queue_id_ = machine::StreamId{end.reader().answer().value};
-    if (is_old_node || end.error != DIST_REGISTRY_UNSUPPORTED)
-      return worker->finish_asking(end.error);
-    worker->old_node_until_ = worker->line().now() + kOldNodeTime;
-    worker->finish_asking(DIST_REGISTRY_OK);
+    worker->finish_asking(end.error);
   };
-  awaiting_ = line().ask(
-      {.request = {.kind = is_old_node ? Kind::kAwaitJobs : Kind::kAwaitWork,
-                   .key = bytes_in(stream_),
-                   .lease = is_old_node ? machine::kNoLease : agent().presence().lease()},
-       .consistency = DIST_REGISTRY_STALE,
-       .flags = host::kWaits},
-      on_end);
+  awaiting_ = line().ask({.request = {.kind = Kind::kAwaitWork,
+                                      .key = bytes_in(stream_),
+                                      .lease = agent().presence().lease()},
+                          .consistency = DIST_REGISTRY_STALE,
+                          .flags = host::kWaits},
+                         on_end);
 }
 
 void Worker::claim() {
   is_taking_ = true;
-  Hold hold{queue_id_, agent().presence().lease()};
-  machine::Request request{
-      .kind = Kind::kTake, .key = bytes_in(stream_), .lease = hold.lease, .limit = room()};
-  std::uint64_t starting = request.limit;
-  if (queue_id_.value != 0) {
-    hold.ticket = kTicketFirst | ++agent().claims;
-    starting = reserved_ > 0 ? 0 : starts_.jobs() - std::min<std::size_t>(starts_.jobs(), open_);
-    request.kind = Kind::kClaim;
-    request.revision = machine::Revision{hold.ticket};
-    request.position = machine::LogPosition{starting};
-    request.after = queue_id_.value;
-  }
+  const Hold hold{queue_id_, agent().presence().lease(), kTicketFirst | ++agent().claims};
+  const std::uint64_t starting =
+      reserved_ > 0 ? 0 : starts_.jobs() - std::min<std::size_t>(starts_.jobs(), open_);
+  const machine::Request request{.kind = Kind::kClaim,
+                                 .key = bytes_in(stream_),
+                                 .revision = machine::Revision{hold.ticket},
+                                 .lease = hold.lease,
+                                 .position = machine::LogPosition{starting},
+                                 .after = queue_id_.value,
+                                 .limit = room()};
   line().ask({.request = request},
              [worker = self<Worker>(), hold, starting](const RegistryEnd& end) {
                const auto claimed = machine::Claimed::of(end.reader().answer());
-               // After a take it waits again, and so learns when the level is raised.
                worker->may_have_jobs_ = claimed.has_more;
                if (end.error != DIST_REGISTRY_OK || claimed.jobs.count == 0)
                  return worker->finish_asking(end.error);
@@ -82,12 +70,11 @@ void Worker::claim() {
 
 void Worker::on_claimed(const machine::Claimed& claimed, Hold hold, std::uint64_t starting) {
   const machine::Taken& jobs = claimed.jobs;
-  if (!hold.is_claim()) hold.ticket = jobs.attempt;
   hold.restores = line().restores();
   const std::uint64_t end = jobs.first + jobs.count;
   batch_ = {claimed, hold, jobs.first, std::min(jobs.first + starting, end), end, line().now()};
   if (!std::exchange(is_checking_, true)) check_after(kFirstCheck);
-  std::vector<std::uint64_t> retried(hold.is_claim() && jobs.attempt > 1 ? jobs.count : 0);
+  std::vector<std::uint64_t> retried(jobs.attempt > 1 ? jobs.count : 0);
   std::iota(retried.begin(), retried.end(), jobs.first);
   const auto worker = self<Worker>();
   list_jobs(
@@ -101,7 +88,7 @@ void Worker::on_claimed(const machine::Claimed& claimed, Hold hold, std::uint64_
 void Worker::read_batch() {
   const auto on_end = [this, kept = self<Worker>()](dist_registry_error_t error,
                                                     std::uint32_t step) {
-    for (; batch_.next < batch_.end && batch_.hold.is_claim(); ++batch_.next) {
+    for (; batch_.next < batch_.end; ++batch_.next) {
       reports_->add(batch_.hold, {.position = batch_.next, .verdict = machine::Verdict::kUntried});
     }
     batch_ = {};
@@ -110,8 +97,6 @@ void Worker::read_batch() {
     finish_asking(error);
   };
   // The node has applied the claim, so it knows the entries. After its restart they may go back.
-  const std::uint8_t consistency =
-      batch_.hold.is_claim() ? DIST_REGISTRY_STALE : DIST_REGISTRY_LEASE;
   read_range(
       line(),
       {.stream = stream_,
@@ -119,7 +104,7 @@ void Worker::read_batch() {
        .first = batch_.next,
        .end = batch_.end,
        .step = step_,
-       .consistency = consistency},
+       .consistency = DIST_REGISTRY_STALE},
       [worker = self<Worker>()](machine::StreamId stream, const machine::LogItem& item) {
         worker->on_entry(stream, item);
       },
@@ -143,13 +128,13 @@ void Worker::on_entry(machine::StreamId stream, const machine::LogItem& item) {
   if (is_closed()) return decline(*job);
   ++open_;
   reserved_ += job->is_reserved ? 1 : 0;
-  if (job->hold.is_claim() ? batch_.claimed.runs_alone : jobs.is_suspect()) alone_ = job->position;
+  if (batch_.claimed.runs_alone) alone_ = job->position;
   push(std::move(job));
 }
 
 // They are not extended. So what cannot be read here goes to another worker after the timeout.
 void Worker::reserve_unread() {
-  while (batch_.hold.is_claim() && batch_.started_end > batch_.next) {
+  while (batch_.started_end > batch_.next) {
     reports_->add(batch_.hold,
                   {.position = --batch_.started_end, .verdict = machine::Verdict::kWaiting});
   }
@@ -159,7 +144,7 @@ void Worker::finish_asking(dist_registry_error_t error) {
   is_taking_ = false;
   is_asking_ = error != DIST_REGISTRY_OK;
   if (is_asking_) {
-    line().later(error == DIST_REGISTRY_UNSUPPORTED ? kUnsupportedPause : Line::kRetryPause,
+    line().later(Line::kRetryPause,
                  [worker = self<Worker>()] { worker->finish_asking(DIST_REGISTRY_OK); });
   }
   go_on();

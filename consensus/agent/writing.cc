@@ -355,13 +355,11 @@ dist_agent_error_t publish(Agent& agent, const std::string& topic,
   }
   const std::string stream = stream_name(DIST_AGENT_TOPIC, topic);
   if (!agent.kept_topics.contains(topic)) {
-    // A write would raise the cluster's level. Later looks need no leader, as live events do not.
+    // Later looks need no leader, as live events do not.
     const Reply look = agent.line().ask(look_at(stream, was_live), deadline);
-    if (!look.ok() && look.error != DIST_REGISTRY_UNSUPPORTED) {
-      return look.fail(stream_words(stream));
-    }
+    if (!look.ok()) return look.fail(stream_words(stream));
     if (agent.kept_topics.size() == kLiveTopicsMax) agent.kept_topics.clear();
-    if (look.ok() && look.answer().value != 0) agent.kept_topics.insert(topic);
+    if (look.answer().value != 0) agent.kept_topics.insert(topic);
   }
   if (agent.kept_topics.contains(topic)) {
     agent.live_topics.erase(topic);

@@ -22,11 +22,10 @@ inline RegistryQuestion question_for_evidence(const std::uint16_t& node) {
   return {.verb = host::RegistryVerb::kEvidence, .body = std::as_bytes(std::span(&node, 1))};
 }
 
-// What an earlier release of the dataplane does not report is zero.
 inline std::optional<host::ConsensusReport> read_report(machine::Bytes body) {
-  if (body.size() < host::kConsensusReportBytesMin) return std::nullopt;
+  if (body.size() < sizeof(host::ConsensusReport)) return std::nullopt;
   host::ConsensusReport report{};
-  std::memcpy(&report, body.data(), std::min(body.size(), sizeof report));
+  std::memcpy(&report, body.data(), sizeof report);
   report.stopped[sizeof report.stopped - 1] = '\0';
   return report;
 }

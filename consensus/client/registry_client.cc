@@ -349,7 +349,6 @@ std::optional<RegistryClient::Request> RegistryClient::poll_request(Nanos now) {
   if (queued_.empty()) return std::nullopt;
   Call& call = calls_[queued_.front()];
   // A watch "from now on" learns first where that is. A second attempt could miss an event else.
-  // Nodes of earlier releases take any flag for kWaits.
   const bool has_no_position = call.kind == Kind::kWatch && call.end.next.number == 0;
   // The node gets time to tell that position, however short the call's own time is.
   const Nanos patience =
@@ -379,7 +378,9 @@ void RegistryClient::on_unsent(dist_registry_error_t error, Nanos now) {
   if (error != DIST_REGISTRY_LOG_FULL && error != DIST_REGISTRY_DISCONNECTED) {
     return end(queued_.front(), error);
   }
-  hindrance_ = error;
+  hindrance_ = error == DIST_REGISTRY_DISCONNECTED && is_other_version_
+                   ? DIST_REGISTRY_OTHER_VERSION
+                   : error;
   send_again_at_ = now + kPause;
 }
 

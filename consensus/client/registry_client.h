@@ -102,6 +102,9 @@ class RegistryClient {
   void on_no_consensus(std::uint64_t token);
   // The node is gone, with all that it was asked. That is sent again.
   void on_lost();
+  // Whether the node that has come back is of another release. Calls then end with that error.
+  void set_other_version(bool is_other) { is_other_version_ = is_other; }
+  bool is_other_version() const { return is_other_version_; }
 
   void on_time(Nanos now) {
     if (now >= next_due_) expire(now);
@@ -186,6 +189,7 @@ class RegistryClient {
   Nanos next_due_ = kNever;                     // no call is due earlier
   // Why the first of `queued_` was not sent, and when it is tried again.
   dist_registry_error_t hindrance_ = DIST_REGISTRY_OK;
+  bool is_other_version_ = false;
   Nanos send_again_at_;
   bool is_node_restarting_ = false;  // it was gone, and has shown no quorum since
 

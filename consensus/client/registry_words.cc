@@ -72,7 +72,8 @@ const char* text_of(dist_registry_error_t error) {
       {DIST_REGISTRY_DRAINING, "this node is drained and takes no new work"},
       {DIST_REGISTRY_NOT_VOTER, "that node is no voter, so it cannot lead"},
       {DIST_REGISTRY_OTHER_VERSION,
-       "this program and the node's dataplane speak different protocol versions"},
+       "the node runs another release than the libringroad that this program has loaded; fix: "
+       "restart the program, so that it loads the node's library"},
       {DIST_REGISTRY_OTHER_CHANGE, "another change of the members is in progress"},
       {DIST_REGISTRY_LOSES_QUORUM, "the voters that answer would be no majority any more"},
       {DIST_REGISTRY_NEEDS_OTHERS, "this node asks for the change, and more voters have to"},

@@ -55,8 +55,7 @@ dist_net_error_t Attachment::attach(const std::string& socket, const std::string
     return fail(DIST_NET_UNAVAILABLE, socket + ": " + std::strerror(errno) + hint);
   }
   auto hello = host::make_message<host::Hello>();
-  hello.protocol_version = host::kProtocolVersion;
-  hello.layout_version = host::kLayoutVersion;
+  hello.version = host::kChannelVersion;
   hello.flags = flags & ~kLcoreFlags;
   std::memcpy(hello.name, name.data(), name.size());
   // A dataplane without room may have hung up already: its reason can still be read.
@@ -73,8 +72,8 @@ dist_net_error_t Attachment::attach(const std::string& socket, const std::string
 }
 
 dist_net_error_t Attachment::confirm_mapping(std::uint32_t flags) {
-  auto mapped = host::make_message<host::MappedLanes>();
-  mapped.home = host::MappedLanes::kAnyHome;
+  auto mapped = host::make_message<host::Mapped>();
+  mapped.home = host::Mapped::kAnyHome;
   const char* const variable =
       (flags & DIST_NET_TOOL) == 0 ? std::getenv("RINGROAD_LCORE") : nullptr;
   const std::uint32_t flagged = (flags & kLcoreFlags) / DIST_NET_ON_LCORE(0);
@@ -84,14 +83,13 @@ dist_net_error_t Attachment::confirm_mapping(std::uint32_t flags) {
   for (std::uint32_t lcore = 0; lcore < count; ++lcore) {
     if (asked == std::to_string(lcore)) mapped.home = lcore;
   }
-  if (!asked.empty() && mapped.home == host::MappedLanes::kAnyHome) {
-    return fail(
-        DIST_NET_CONFIGURATION,
-        (flagged != 0 ? "the program asks for io lcore " : "RINGROAD_LCORE is ") + asked +
-            ", but the node's last one is " + std::to_string(count - 1) +
-            "; ask for another, or raise /dataplane/io_lcores (an older node offers only 0)");
+  if (!asked.empty() && mapped.home == host::Mapped::kAnyHome) {
+    return fail(DIST_NET_CONFIGURATION,
+                (flagged != 0 ? "the program asks for io lcore " : "RINGROAD_LCORE is ") + asked +
+                    ", but the node's last one is " + std::to_string(count - 1) +
+                    "; ask for another, or raise /dataplane/io_lcores");
   }
-  return lanes() != 0 ? ask(mapped, true) : ask(host::make_message<host::Mapped>(), true);
+  return ask(mapped, true);
 }
 
 dist_net_error_t Attachment::map(host::SocketMessage& message) {
@@ -128,19 +126,13 @@ dist_net_error_t Attachment::wait_for_message(host::SocketMessage& message) {
   }
 }
 
-// What the dataplane adds to a refusal. Empty: it is of a release that adds nothing, and hangs up.
+// What the dataplane adds to a refusal. May be empty.
 std::string Attachment::receive_reason() {
   host::SocketMessage message;
   if (receive_reply(message) != DIST_NET_SUCCESS) return "";
   const auto* reason = message.as<host::Reason>();
   return reason == nullptr ? ""
                            : std::string{reason->text, ::strnlen(reason->text, reason->kBytes)};
-}
-
-dist_net_error_t Attachment::ask_for(host::Bind message) {
-  const bool gives_reason = control().verdict.gives_reasons.load(std::memory_order_relaxed) != 0;
-  if (gives_reason) message.mode |= host::kBindAsksReason;
-  return ask(message, gives_reason);
 }
 
 dist_net_error_t Attachment::receive_reply(host::SocketMessage& reply) {
@@ -167,7 +159,7 @@ bool Attachment::listen() {
   while (!is_closed_) {
     const SocketResult result = host::receive_message(socket_.get(), message);
     if (result == SocketResult::kAgain) break;
-    // Nothing else comes unasked from a dataplane of this release.
+    // Nothing else comes unasked from a dataplane.
     if (result != SocketResult::kDone || !take_unasked(message)) is_closed_ = true;
   }
   return !is_closed_;
@@ -230,7 +222,7 @@ dist_net_error_t Attachment::read_answer(const host::SocketMessage& reply,
   // In the order of the replies.
   static constexpr std::pair<dist_net_error_t, const char*> kErrors[] = {
       {DIST_NET_SUCCESS, ""},
-      {DIST_NET_VERSION, "library and dataplane speak different protocol versions"},
+      {DIST_NET_VERSION, host::kNodeIsOlder},
       {DIST_NET_LIMIT_REACHED, "this program, or its node, has all it may have"},
       {DIST_NET_NO_MEMORY, "the dataplane has no memory for it"},
       {DIST_NET_TYPE_TAKEN, ""},

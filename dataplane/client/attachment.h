@@ -57,7 +57,7 @@ class Attachment {
     const bool is_refused = answer != nullptr && answer->reply != host::Reply::kDone;
     return read_answer(reply, is_refused && gives_reason ? receive_reason() : "");
   }
-  dist_net_error_t ask_for(host::Bind message);
+  dist_net_error_t ask_for(const host::Bind& message) { return ask(message, true); }
   dist_net_error_t ask_for(const host::Unbind& message) { return ask(message); }
   // Says something that has no answer.
   void close_channel(std::uint32_t id);

@@ -62,8 +62,6 @@ bool BalanceSource::connect_to_control(Nanos now) {
   connect_at_ = now + kLookEvery;
   const auto address = unix_address(host::balance_socket(host_socket_));
   if (address) socket_ = connect_to(*address, SOCK_SEQPACKET | SOCK_NONBLOCK);
-  // A control process of an earlier release sends a descriptor, which would stay in flight.
-  if (socket_.valid()) ::shutdown(socket_.get(), SHUT_RD);
   return socket_.valid();
 }
 

@@ -20,7 +20,7 @@ dist_net_error_t read_config_file(const std::string& path, ConfigFile& config) {
   if (!opened.file.valid())
     return fail(DIST_NET_CONFIGURATION, path + ": cannot be read: " + opened.fault);
   const std::string text = read_to_end(opened.file.get(), kFileBytesMax).value_or("");
-  if (is_utf16(text)) return fail(DIST_NET_CONFIGURATION, path + ": " + kUtf16Fault);
+  if (!is_utf8_text(text)) return fail(DIST_NET_CONFIGURATION, path + ": " + kNotUtf8);
   const auto json =
       nlohmann::json::parse(normalized_text(text), nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) return fail(DIST_NET_CONFIGURATION, path + ": is not a JSON object");

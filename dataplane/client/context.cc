@@ -66,18 +66,11 @@ dist_net_context::~dist_net_context() = default;
 
 dist_net_error_t dist_net_context::attach() {
   std::unique_ptr<Connection> connection;
-  const auto attach_with = [&](std::uint32_t wanted) {
+  dist_net_error_t error = DIST_NET_DISCONNECTED;
+  for (int tries = 0; error == DIST_NET_DISCONNECTED && tries < kAttachTries; ++tries) {
+    if (tries > 0) pause_after_try(tries);
     connection = std::make_unique<Connection>();
-    return connection->attachment.attach(where_.socket, name_, wanted);
-  };
-  dist_net_error_t error = attach_with(flags_);
-  for (int tries = 1; error == DIST_NET_DISCONNECTED && tries < kAttachTries; ++tries) {
-    pause_after_try(tries);
-    error = attach_with(flags_);
-    // An earlier dataplane hangs up on a flag that it does not know, each time.
-    if (error == DIST_NET_DISCONNECTED && (flags_ & DIST_NET_TOOL) != 0) {
-      error = attach_with(flags_ & ~DIST_NET_TOOL);
-    }
+    error = connection->attachment.attach(where_.socket, name_, flags_);
   }
   if (error != DIST_NET_SUCCESS) return error;
   const host::Offer& offer = connection->attachment.offer();

@@ -102,7 +102,8 @@ dist_net_error_t error_of(const Json& answer) {
   if (kind == "timed_out") return fail(DIST_NET_TIMEOUT, text);
   const Json::json_pointer code{"/error/code"};
   if (answer.contains(code) && answer[code] == kNoSuchMethod) {
-    return fail(DIST_NET_VERSION, "the control process is of an earlier release");
+    return fail(DIST_NET_VERSION,
+                "the control process is older than this library; fix: restart it");
   }
   return fail(DIST_NET_CONFIGURATION, text);
 }

@@ -190,8 +190,7 @@ DIST_NET_API dist_agent_error_t dist_agent_fail(const dist_agent_message_t* mess
 /* As dist_agent_fail(), but the next attempt comes after `delay_ms`, at any worker. */
 DIST_NET_API dist_agent_error_t dist_agent_retry(const dist_agent_message_t* message,
                                                  uint64_t delay_ms, const char* why);
-/* As dist_agent_retry(), but it uses no attempt: for a rate limit, or a service that is down. While
- * a member runs an earlier release, it acts as dist_agent_pass(). */
+/* As dist_agent_retry(), but it uses no attempt: for a rate limit, or a service that is down. */
 DIST_NET_API dist_agent_error_t dist_agent_postpone(const dist_agent_message_t* message,
                                                     uint64_t delay_ms, const char* why);
 /* As dist_agent_fail(), but this was the job's last attempt. */
@@ -355,8 +354,7 @@ typedef struct {
   uint64_t delay_ms;      /* of jobs: no worker gets them earlier */
   uint64_t reserved[5];   /* zeros */
 } dist_agent_write_t;
-/* As dist_agent_submit(). `options` may be NULL. DIST_AGENT_UNSUPPORTED, here and in the following
- * four functions: a member runs an earlier release. */
+/* As dist_agent_submit(). `options` may be NULL. */
 DIST_NET_API dist_agent_error_t dist_agent_submit_with(dist_agent_t* agent, const char* queue,
                                                        const dist_agent_bytes_t* jobs, size_t count,
                                                        dist_agent_source_t* results,
@@ -392,8 +390,8 @@ DIST_NET_API dist_agent_error_t dist_agent_cancel(dist_agent_t* agent, const cha
                                                   uint64_t id, int64_t timeout_ms);
 /* Moves the dead letters of that name back into their queue or inbox, with their ids and all
  * attempts. They give no results. Those that only tell of a lost job are dropped. `kind` is where
- * the dead letters of earlier releases go. The timeout is for each step of up to 256 jobs. After an
- * error, call it again. `*count` says how many were moved; it may be NULL. */
+ * those go that do not record where they came from. The timeout is for each step of up to 256 jobs.
+ * After an error, call it again. `*count` says how many were moved; it may be NULL. */
 DIST_NET_API dist_agent_error_t dist_agent_resubmit(dist_agent_t* agent, dist_agent_stream_t kind,
                                                     const char* name, int64_t timeout_ms,
                                                     uint64_t* count);
@@ -406,8 +404,6 @@ DIST_NET_API dist_agent_error_t
 dist_agent_list_jobs(dist_agent_t* agent, dist_agent_stream_t kind, const char* queue,
                      uint64_t after, uint32_t limit, int64_t timeout_ms,
                      void (*visit)(void* context, const dist_agent_job_t* job), void* context);
-
-/* DIST_AGENT_UNSUPPORTED, in the following functions for jobs: a member runs an earlier release. */
 
 /* As dist_agent_resubmit(), for one dead letter. DIST_AGENT_NOT_FOUND: none has that id. */
 DIST_NET_API dist_agent_error_t dist_agent_resubmit_one(dist_agent_t* agent, const char* queue,

@@ -34,8 +34,7 @@ std::uint32_t settings_in(const dist_agent_keep_t& asked) {
          bit(asked.patience_ms, machine::kSetsPatience);
 }
 
-// It looks first, since a change raises the cluster to level 3. A cluster that cannot have that
-// level gets all settings, so a change by another program at that moment may be undone.
+// It looks first, so that a declaration that changes nothing writes nothing.
 dist_agent_error_t configure(Agent& agent, const std::string& stream, const machine::Keep& asked,
                              std::uint32_t settings, Nanos deadline) {
   machine::Keep present = asked;
@@ -44,25 +43,21 @@ dist_agent_error_t configure(Agent& agent, const std::string& stream, const mach
   const machine::Keep wanted = with_settings(present, asked, settings);
   if (error != DIST_AGENT_OK || wanted == present) return error;
   Buffer value;
-  const RegistryQuestion all = declaration(stream, wanted, false, value);
-  RegistryQuestion some = all;
+  RegistryQuestion some = declaration(stream, wanted, false, value);
   some.request.kind = Kind::kConfigure;
   some.request.limit = settings;
-  Reply reply = agent.line().ask(some, deadline);
-  if (reply.error == DIST_REGISTRY_UNSUPPORTED) reply = agent.line().ask(all, deadline);
+  const Reply reply = agent.line().ask(some, deadline);
   return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(stream));
 }
 
 using QueueItems = std::map<std::string, machine::QueueItem, std::less<>>;
 
-// Below level 7 all queues have the default rules.
 dist_agent_error_t list_queues(Agent& agent, std::string from, const std::string& end,
                                Nanos deadline, QueueItems& queues) {
   for (bool has_more = true; has_more;) {
     const Reply reply = agent.line().ask(
         {.request = {.kind = Kind::kListQueues, .key = bytes_in(from), .end = bytes_in(end)}},
         deadline);
-    if (reply.error == DIST_REGISTRY_UNSUPPORTED) break;
     if (!reply.ok()) return reply.fail("the list of streams");
     machine::AnswerReader reader = reply.reader();
     for (machine::QueueItem item; reader.take(item);) {

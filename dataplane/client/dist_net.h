@@ -40,7 +40,9 @@
  * large messages, except by dist_net_send_within(): until its timeout, that waits for such a node
  * in the same way, unless the reason is DIST_NET_REASON_RECEIVER.
  *
- * Releases. A program runs with the library that it was built with and with all later ones.
+ * Releases. A program runs with the library that it was built with and with all later ones. That
+ * library must be of its node's release. Otherwise attaching and reconnecting fail with
+ * DIST_NET_VERSION, and dist_net_last_error() says what to restart or update.
  * dist_net_options_t can get more members. All other structs of dist_net.h and dist_registry.h are
  * fixed for ever: new figures get new functions. Enumerations can get more values, so a program
  * must expect values that it does not know.
@@ -95,7 +97,7 @@ typedef enum {
   DIST_NET_NO_MEMORY = -12,
   DIST_NET_CONFIGURATION = -13, /* the file cannot be read, or contradicts the dataplane */
   DIST_NET_UNAVAILABLE = -14,   /* no dataplane listens at the socket */
-  DIST_NET_VERSION = -15,       /* library and dataplane have different protocol versions */
+  DIST_NET_VERSION = -15,       /* the library and the node are of different releases */
   DIST_NET_TIMEOUT = -16,
   DIST_NET_NO_CONSENSUS = -17,    /* this node takes no part in consensus */
   DIST_NET_NO_SUCH_PROGRAM = -18, /* no program of that name accepts local channels */
@@ -169,8 +171,7 @@ DIST_NET_API void dist_net_shutdown(void);
 #define DIST_NET_ACCEPT_LOCAL 1u /* other programs on this node may open channels to this one */
 #define DIST_NET_BY_REFERENCE 2u /* and share memory with it, if of the same user or group */
 /* An operator's tool that asks something and ends. It finds a place where programs have taken all
- * of theirs, and may lose it when many other tools come. Nodes of earlier releases give it a
- * program's. */
+ * of theirs, and may lose it when many other tools come. */
 #define DIST_NET_TOOL 4u
 /* Asks for io lcore n, 0 to 15, as the context's home: the lcore that sends its messages. Without
  * this, the variable RINGROAD_LCORE may name one; else the node chooses the least used. Attaching
@@ -187,8 +188,7 @@ typedef struct {
 
 /* Later releases add members behind `flags`. The library reads them only if `flags` has this value,
  * which holds the size of the program's struct. 0 and NULL are the defaults. A library that does
- * not know a member refuses any other value with DIST_NET_INVALID_ARGUMENT. The first release
- * refuses DIST_NET_SIZED itself, so leave it out if you set no such member. */
+ * not know a member refuses any other value with DIST_NET_INVALID_ARGUMENT. */
 #define DIST_NET_SIZED ((uint32_t)sizeof(dist_net_options_t) << 16)
 
 /* Attaches another context. */
@@ -219,8 +219,8 @@ typedef struct {
 } dist_net_node_info_t;
 DIST_NET_API dist_net_error_t dist_net_get_node_info(dist_net_context_t* context,
                                                      dist_net_node_info_t* info);
-/* The set of kernels that copies and checksums the node's messages, such as "portable" or "avx512";
- * "" if the dataplane is of an earlier release. */
+/* The set of kernels that copies and checksums the node's messages, such as "portable" or "avx512".
+ */
 DIST_NET_API dist_net_error_t dist_net_get_kernels(dist_net_context_t* context, char name[16]);
 DIST_NET_API bool dist_net_is_connected(dist_net_context_t* context, raft_node_id_t node);
 
@@ -319,7 +319,7 @@ typedef enum {
   DIST_NET_BIND_SHARED = 1,    /* each program bound this way gets every message of the type */
   DIST_NET_BIND_CATCH_ALL = 2, /* all types nobody is bound to; `message_type` is ignored */
   DIST_NET_BIND_LIVE = 3       /* as SHARED, but a program that has held up the others for 50 ms
-                                  misses messages until it keeps up. Not with earlier nodes */
+                                  misses messages until it keeps up. */
 } dist_net_bind_mode_t;
 /* Types above DIST_NET_TYPE_MAX are DIST_NET_INVALID_ARGUMENT.
  * Messages of a type nobody is bound to end as DIST_NET_NO_RECEIVER. A program may be bound to its

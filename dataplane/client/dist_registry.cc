@@ -157,7 +157,7 @@ dist_net_error_t dist_registry_open(const dist_net_options_t* options, dist_regi
   if (registry == nullptr) return DIST_NET_INVALID_ARGUMENT;
   dist_net_options_t own{};
   if (options != nullptr) {
-    // Never the whole struct: that of an earlier program is shorter, and its flags may be anything.
+    // Never the whole struct: a program's own may be shorter, and its flags are not for us.
     own.config_file = options->config_file;
     own.socket = options->socket;
     own.node_id = options->node_id;

@@ -53,7 +53,7 @@ typedef enum {
   DIST_REGISTRY_TRANSFERRING = -12,  /* leadership is being handed over: try again */
   DIST_REGISTRY_DRAINING = -13,      /* this node is drained and takes no new work: ask another */
   DIST_REGISTRY_NOT_VOTER = -14,     /* the named node has no vote, so it cannot lead */
-  DIST_REGISTRY_OTHER_VERSION = -15, /* library and dataplane have different protocol versions */
+  DIST_REGISTRY_OTHER_VERSION = -15, /* the library and the node are of different releases */
   DIST_REGISTRY_OTHER_CHANGE = -16,  /* another membership change is in progress */
   DIST_REGISTRY_LOSES_QUORUM = -17,  /* the reachable voters would no longer be a majority */
   DIST_REGISTRY_NEEDS_OTHERS = -18,  /* Byzantine mode: more voters have to ask for this change */
@@ -133,12 +133,6 @@ typedef struct dist_registry_compare {
   uint64_t revision;
   const void* expected;
   size_t expected_size;
-#ifdef __cplusplus /* Earlier C++ programs name the constants as members. */
-  static constexpr dist_registry_condition_t DIST_REGISTRY_IF_REVISION =
-      ::DIST_REGISTRY_IF_REVISION;
-  static constexpr dist_registry_condition_t DIST_REGISTRY_IF_VALUE = ::DIST_REGISTRY_IF_VALUE;
-  static constexpr dist_registry_condition_t DIST_REGISTRY_IF_ABSENT = ::DIST_REGISTRY_IF_ABSENT;
-#endif
 } dist_registry_compare_t;
 /* `value` NULL: deletes the key instead. */
 DIST_NET_API dist_registry_error_t dist_registry_compare_and_swap(

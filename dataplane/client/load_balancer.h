@@ -94,8 +94,8 @@ DIST_NET_API uint32_t load_balancer_select(const load_balancer_request_t* reques
 /* A service as a destination: put the result where dist_net_send_message(), dist_net_send() and
  * dist_net_commit() take a node. For each message, the node's dataplane chooses one of the nodes
  * that have the service then: in turn, by weight, near and healthy ones first. The outcome names
- * the node. Until the choice (up to 0.4.0: until the outcome), the message counts toward the
- * program's limits of each node that may get it. Messages to a service may overtake each other.
+ * the node. Until the choice, the message counts toward the program's limits of each node that may
+ * get it. Messages to a service may overtake each other.
  *
  * The number holds as long as the process runs, and needs load_balancer_init(). A program can name
  * 64 services. Returns 0 on an error. While no node has the service, sending to it fails with

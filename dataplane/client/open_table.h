@@ -23,7 +23,9 @@ dist_net_error_t open_table(host::TableView<Table>& view, const char* hint, bool
       return fail(DIST_NET_UNAVAILABLE, view.path() + ": " + std::strerror(errno) + hint);
     case kOtherRelease:
       return fail(DIST_NET_VERSION,
-                  view.path() + ": library and control speak different protocol versions");
+                  view.path() +
+                      ": the library and the control process are of different releases; fix: "
+                      "restart whichever still runs the old one");
     case kNoMemory:
       return fail(DIST_NET_NO_MEMORY, view.path() + ": cannot be mapped");
     case kEmpty:

@@ -128,7 +128,7 @@ void dist_registry::wait(bool is_attached, Nanos until) {
   const Nanos now = monotonic_now();
   if (!is_attached && now >= next_reconnect_) {
     next_reconnect_ = now + kReconnectPause;
-    (void)dist_net_reconnect(context_);
+    client_.set_other_version(dist_net_reconnect(context_) == DIST_NET_VERSION);
     return;
   }
   const Nanos left = std::min(is_attached ? client_.next_deadline() : next_reconnect_, until) - now;

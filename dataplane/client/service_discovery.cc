@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "dataplane/base/utf8.h"
 #include "dataplane/client/config_file.h"
 #include "dataplane/client/control_call.h"
 #include "dataplane/client/error.h"
@@ -91,15 +92,6 @@ dist_net_error_t check_words(const char* type, const char* name) {
   return error != DIST_NET_SUCCESS ? error : check("service_name", name);
 }
 
-// nlohmann's library refuses to print what is no UTF-8.
-bool is_utf8(const std::string& text) {
-  try {
-    return !ServiceJson(text).dump().empty();
-  } catch (const ServiceJson::exception&) {
-    return false;
-  }
-}
-
 dist_net_error_t read_endpoints(const network_endpoint_t* endpoints, std::uint32_t count,
                                 ServiceJson& out) {
   out = ServiceJson::array();
@@ -138,7 +130,8 @@ dist_net_error_t register_service(const char* type, const char* name,
                                         " bytes; at most " +
                                         std::to_string(SERVICE_DISCOVERY_METADATA_MAX));
   }
-  if (!is_utf8(metadata)) return fail(DIST_NET_INVALID_ARGUMENT, "metadata: is no UTF-8");
+  if (!ringroad::is_utf8_text(metadata))
+    return fail(DIST_NET_INVALID_ARGUMENT, "metadata: is not UTF-8");
   const ServiceNode* node = find_service_node();
   if (node == nullptr) return DIST_NET_NOT_STARTED;
   ServiceJson answer;

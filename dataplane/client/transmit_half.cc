@@ -84,8 +84,7 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
                                        host::Quota room) {
   const Kind kind{messages[0]};
   if (kind.flags != 0 || kind.node == attachment_.offer().node_id || is_type_of_agents(kind.type) ||
-      arena_bytes_ < kBatchArenaBytesMin || wants_stamps() ||
-      control_.verdict.takes_batches.load(std::memory_order_relaxed) == 0) {
+      arena_bytes_ < kBatchArenaBytesMin || wants_stamps()) {
     return 0;
   }
   const auto node = static_cast<std::uint16_t>(kind.node);

@@ -45,8 +45,6 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
   RR_CHECK(segment_.bytes() >= geometry.segment_bytes);
   RR_CHECK(config.kernels.size() < kKernelsNameMax);
   std::ranges::copy(config.kernels, control_->kernels);
-  control_->verdict.gives_reasons.store(1, std::memory_order_relaxed);
-  control_->verdict.takes_batches.store(1, std::memory_order_relaxed);
   control_->verdict.home.store(config.home, std::memory_order_relaxed);
   for (std::uint32_t lane = 0; lane < config.lanes; ++lane) {
     if (lane == config.home) continue;

@@ -32,7 +32,7 @@ namespace ringroad::host {
 // A dataplane and a control process attach to each other if this and the size of NodeReport are the
 // same. Otherwise the refusal says to restart both. A new layout of the same size takes a new
 // version.
-inline constexpr std::uint32_t kControlVersion = 7;
+inline constexpr std::uint32_t kControlVersion = 8;
 inline constexpr std::size_t kControlPayloadMax = 1'024;  // of a message between nodes
 inline constexpr std::uint32_t kControlRing = 256;  // elements; a power of two, one stays unused
 
@@ -47,9 +47,6 @@ inline constexpr std::uint32_t kSystemControl = 16;  // control to control, and 
 inline constexpr std::uint32_t kSystemHandshake = 17;
 inline constexpr std::uint32_t kSystemWantsSecret = 18;
 inline constexpr std::uint32_t kSystemRenewal = 19;  // control to control: control/tls/renewal.h
-inline constexpr std::uint32_t kSystemAudit = 24;    // of earlier releases: core/earlier_releases.h
-inline constexpr std::uint32_t kSystemBalance = 26;  // of earlier releases, too
-inline constexpr std::uint32_t kSystemGossip = 27;   // of earlier releases, too
 inline constexpr std::uint32_t kSystemTrace = 28;    // control to control: core/trace_message.h
 
 // The node's own notice: frames in that node's name come from another address than that node's. The
@@ -160,7 +157,7 @@ struct ControlEvent {
   std::uint32_t type;  // of kMessage
   std::uint64_t request;
   // Of a kPing's result: nanoseconds there and back. Of kMessage: when it came, by the monotonic
-  // clock; 0 from an earlier release.
+  // clock.
   std::uint64_t value;
   std::uint32_t length;
   ControlResult result;

@@ -33,8 +33,7 @@ struct StartedConfig {
   char text[kBytes];
 };
 
-// As control_asleep, beside 0 and 1: control sleeps, but looks for events again soon. A dataplane
-// of an earlier release takes it for 1.
+// As control_asleep, beside 0 and 1: control sleeps, but looks for events again soon.
 inline constexpr std::uint32_t kControlDozes = 2;
 
 struct ControlSegment {

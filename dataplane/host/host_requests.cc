@@ -26,7 +26,6 @@ std::string read_name(const char (&text)[kApplicationNameMax]) {
 }
 
 std::optional<Binding> binding_of(std::uint32_t type, std::uint32_t mode) {
-  mode &= ~kBindAsksReason;
   if (mode > static_cast<std::uint32_t>(BindMode::kLive)) return std::nullopt;
   return Binding{MessageType{type}, static_cast<BindMode>(mode)};
 }
@@ -126,10 +125,7 @@ bool HostServer::handle(Client& client, SocketMessage& message, Nanos now) {
         return on_rights(client, message.descriptors[0].get(), rights->bytes);
       return false;
     case Client::State::kMapping:
-      if (const auto* lanes = message.as<MappedLanes>()) {
-        return config_.lanes > 1 && on_mapped(client, lanes);
-      }
-      return message.as<Mapped>() != nullptr && on_mapped(client, nullptr);
+      return message.as<Mapped>() != nullptr && on_mapped(client, *message.as<Mapped>());
     case Client::State::kLive:
       break;
     default:
@@ -194,9 +190,6 @@ std::string HostServer::free_name(const Client& client) const {
 }
 
 HostServer::Refusal HostServer::admit(Client& client, const Hello& hello) {
-  if (hello.protocol_version != kProtocolVersion || hello.layout_version != kLayoutVersion) {
-    return {Reply::kVersion};
-  }
   std::string name = read_name(hello.name);
   if (name.empty()) name = free_name(client);
   if (is_name_taken(name)) return {Reply::kNameTaken, name_text(name)};
@@ -225,7 +218,18 @@ HostServer::Refusal HostServer::make_channel(Client& client) {
   return {};
 }
 
+bool HostServer::refuse_version(Client& client, std::uint32_t version) {
+  constexpr std::size_t kNamedMax = 1024;  // so that no user can fill the log
+  const char* const reason = version < kChannelVersion ? kLibraryIsOlder : kNodeIsOlder;
+  if (of_other_version_.size() < kNamedMax && of_other_version_.insert(client.process).second) {
+    const std::string title = printable(title_of(client.process, command_of(client.process)));
+    notices_.push_back(cat(title, " (pid ", client.process, ") is refused: ", reason));
+  }
+  return turn_away(client, Reply::kVersion, reason);
+}
+
 bool HostServer::on_hello(Client& client, const Hello& hello, Nanos now) {
+  if (hello.version != kChannelVersion) return refuse_version(client, hello.version);
   if ((hello.flags & ~kHelloFlagsKnown) != 0) return false;
   // It may want the name or the place of a program that has left since this pass began.
   std::vector<pollfd> ends;
@@ -309,15 +313,13 @@ bool HostServer::on_control_hello(Client& client, const ControlHello& hello) {
 
 // The application has its mapping, so nobody else gets a writable one. The pages come after the
 // seal: no hole can be punched into them any more.
-bool HostServer::on_mapped(Client& client, const MappedLanes* lanes) {
-  const bool asks = lanes != nullptr && lanes->home != MappedLanes::kAnyHome;
-  if (asks && lanes->home >= config_.lanes) return false;
-  client.home = asks ? lanes->home : choose_home(client);
+bool HostServer::on_mapped(Client& client, const Mapped& mapped) {
+  const bool asks = mapped.home != Mapped::kAnyHome;
+  if (asks && mapped.home >= config_.lanes) return false;
+  client.home = asks ? mapped.home : choose_home(client);
   errno = 0;
-  const bool is_ready =
-      client.segment.close_to_writers().ok() &&
-      populate(client.segment, client.geometry, lanes == nullptr ? 0 : config_.lanes) &&
-      wake_by(client);
+  const bool is_ready = client.segment.close_to_writers().ok() &&
+                        populate(client.segment, client.geometry, config_.lanes) && wake_by(client);
   if (!is_ready) return turn_away(client, Reply::kNoMemory, missing_text(errno));
   client.segment.close_descriptor();
   const ApplicationConfig application{.index = client.index,
@@ -332,7 +334,7 @@ bool HostServer::on_mapped(Client& client, const MappedLanes* lanes) {
                                       .chooser = &chooser_,
                                       .program = facts_of(client, permits_),
                                       .home = client.home,
-                                      .lanes = lanes != nullptr ? config_.lanes : 0};
+                                      .lanes = config_.lanes > 1 ? config_.lanes : 0};
   client.endpoint =
       std::make_unique<Application>(application, client.geometry, std::move(client.segment));
   if (permits_.has_rules()) client.endpoint->guard_notes();
@@ -347,8 +349,7 @@ bool HostServer::on_bind(Client& client, std::uint32_t type, std::uint32_t mode)
   if (!asked) return false;
   const auto refuse_for = [&](Reply reply, const std::string& reason) {
     answer(client, reply);
-    const bool wants_reason = (mode & kBindAsksReason) != 0 && !client.is_gone();
-    if (wants_reason) send_reason(client.socket.get(), reason);
+    if (!client.is_gone()) send_reason(client.socket.get(), reason);
     return true;
   };
   if (asked->mode == BindMode::kLive && permits_.has_rules() &&

@@ -12,6 +12,7 @@
 #include <bitset>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -93,6 +94,10 @@ class HostServer final {
   }
   bool never_sleeps() const { return never_sleeps_.load(std::memory_order_relaxed); }
 
+  // For the node's log: the programs that were refused for their library since the last call. A
+  // program that reconnects by itself may not tell anybody.
+  std::vector<std::string> take_notices() { return std::exchange(notices_, {}); }
+
   std::size_t attached_count() const;
   bool has_control() const { return control_ != nullptr; }
   const HostStatistics& statistics() const { return statistics_; }
@@ -152,7 +157,8 @@ class HostServer final {
   };
   Refusal admit(Client& client, const Hello& hello);
   Refusal make_channel(Client& client);
-  bool on_mapped(Client& client, const MappedLanes* lanes);
+  bool refuse_version(Client& client, std::uint32_t version);
+  bool on_mapped(Client& client, const Mapped& mapped);
   bool on_bind(Client& client, std::uint32_t type, std::uint32_t mode);
   bool on_unbind(Client& client, std::uint32_t type, std::uint32_t mode);
   bool has_channel_room(const Client& client) const;
@@ -176,6 +182,8 @@ class HostServer final {
   std::bitset<kEndpointsMax> indices_;
   std::vector<ClientPair> channels_;
   std::uint32_t last_channel_ = 0;
+  std::set<pid_t> of_other_version_;  // each is named once
+  std::vector<std::string> notices_;
   std::atomic<bool> never_sleeps_;
   Client* control_ = nullptr;  // the control process, while it is attached
   Nanos applications_time_;    // when control next gets the list of applications

@@ -1,5 +1,5 @@
 // The memory that an application and the dataplane share: one memfd for each attached application.
-// Both sides include this file; kLayoutVersion changes with it.
+// Both sides include this file; kChannelVersion (protocol.h) changes with it.
 //
 //   offset 0        ChannelControl: indices, sleep flags, advisory states
 //   then            transmit descriptors   application -> dataplane
@@ -30,7 +30,6 @@
 
 namespace ringroad::host {
 
-inline constexpr std::uint32_t kLayoutVersion = 6;
 inline constexpr std::size_t kKernelsNameMax = 16;     // with its final 0
 inline constexpr std::size_t kFullReceiversMax = 128;  // of which a program is told
 
@@ -49,15 +48,13 @@ static_assert(sizeof(TransmitDescriptor) == 16);
 // To all the nodes of a mask (bit n stands for node n + 1), which lies at the descriptor's place in
 // the ring of masks.
 inline constexpr std::uint8_t kToPeers = 0xff;
-// To one of them, which the dataplane chooses. Older dataplanes know no such node. The dataplane
-// reduces the mask to its choice before it publishes a head beyond the descriptor. Releases up to
-// 0.4.0 leave the mask as it is.
+// To one of them, which the dataplane chooses. The dataplane reduces the mask to its choice before
+// it publishes a head beyond the descriptor.
 inline constexpr std::uint8_t kToOneOf = 0xfe;
 static_assert(kNodesMax < kToOneOf);
 
 // Added to a node: the descriptor is a batch of `length` small messages to it, which share its
 // token. At `offset` lie kBatchMax bytes with their lengths, and then their payloads, side by side.
-// Only where VerdictLine::takes_batches says so.
 inline constexpr std::uint8_t kToBatch = 0x80;
 inline constexpr std::uint32_t kBatchMax = 64, kBatchLengthMax = 255;
 static_assert(kNodesMax < kToBatch && kToBatch + kNodesMax < kToOneOf);
@@ -144,7 +141,7 @@ struct alignas(kCacheLineBytes) ApplicationIndices {
   std::atomic<std::uint32_t> completion_head;
   std::atomic<std::uint32_t> return_tail;
   // The dataplane counts a change when its transmit head reaches this value. A refused sender sets
-  // it to wait for the choices of kToOneOf. Releases up to 0.4.0 neither write nor read it.
+  // it to wait for the choices of kToOneOf.
   std::atomic<std::uint32_t> awaited_head;
 };
 
@@ -163,22 +160,17 @@ struct alignas(kCacheLineBytes) DataplaneIndices {
 // Looked at in every call of the library, and seldom written.
 struct alignas(kCacheLineBytes) VerdictLine {
   std::atomic<Verdict> value;
-  // Not 0: messages shall carry stamps (send_stamp.h). Always 0 where the dataplane is of a release
-  // that reads none.
+  // Not 0: messages shall carry stamps (send_stamp.h).
   std::atomic<std::uint32_t> wants_stamps;
-  // Not 0: the program's core and the dataplane's are near each other (CoreDistance). Always 0
-  // where the dataplane is of a release that did not tell.
+  // Not 0: the program's core and the dataplane's are near each other (CoreDistance).
   std::atomic<std::uint32_t> is_near;
   // Not 0: some messages wait for their receivers (ChannelControl::waiting). Then the count of
-  // `full` receivers and one more. Always 0 where the dataplane is of a release without.
+  // `full` receivers and one more.
   std::atomic<std::uint32_t> lines;
-  // Not 0: a refused request may ask why (protocol.h). Likewise.
-  std::atomic<std::uint32_t> gives_reasons;
   // Not 0: the node has so many io lcores, and the segment a receive ring for each (lane_layout.h).
-  // Written before the offer. Always 0 with one lcore, and in releases without.
+  // Written before the offer. Always 0 with one lcore.
   std::atomic<std::uint32_t> lanes;
-  std::atomic<std::uint32_t> home;           // the io lcore that serves the program
-  std::atomic<std::uint32_t> takes_batches;  // see kToBatch; always 0 in releases up to 0.4.0
+  std::atomic<std::uint32_t> home;  // the io lcore that serves the program
 };
 
 struct ChannelControl {
@@ -190,10 +182,9 @@ struct ChannelControl {
   // By node id and priority; node 0 is unused.
   alignas(kCacheLineBytes) std::atomic<std::uint8_t> peers[kNodesMax + 1][kPriorities];
   // Which kernels the node uses, for people, with its final 0. Written before the application may
-  // look. Empty where the dataplane is of a release that did not tell: the rest stayed in place.
+  // look.
   char kernels[kKernelsNameMax];
-  // By node id: how many bytes without outcome are worth having toward it. Advisory, too;
-  // 0 where the dataplane is of a release that did not tell.
+  // By node id: how many bytes without outcome are worth having toward it. Advisory, too.
   std::atomic<std::uint32_t> worth[kNodesMax + 1];
   // By node id: messages, and bytes of their blocks, that wait for receivers without room
   // (core/receiver_lines.h). They count for no quota. Node 0 has the sums.

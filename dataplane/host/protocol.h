@@ -24,7 +24,17 @@
 
 namespace ringroad::host {
 
-inline constexpr std::uint32_t kProtocolVersion = 1;
+// Of all that a library and its node exchange: these messages, the shared memory, the tables of the
+// control process, and the requests to consensus. Hello, Answer and Reason must keep their kinds
+// and layouts, so that two different versions can still tell each other so.
+inline constexpr std::uint32_t kChannelVersion = 7;
+inline constexpr const char* kLibraryIsOlder =
+    "this program has loaded a libringroad that is older than its node; fix: restart the program, "
+    "so that it loads the node's library. If it brings its own, update that. No rebuild is needed";
+inline constexpr const char* kNodeIsOlder =
+    "the running node is older than the libringroad that this program has loaded; fix: restart the "
+    "node, so that it runs the new release. If that is not installed there, upgrade it";
+
 inline constexpr std::size_t kApplicationNameMax = 32;  // with its final 0
 inline constexpr std::size_t kSocketMessageMax = 1'024;
 inline constexpr std::size_t kLocalChannelsMax = 16;  // an application
@@ -45,7 +55,6 @@ enum class Kind : std::uint32_t {
   kControlHello,  // of the control process: control_protocol.h
   kControlOffer,
   kReason,
-  kMappedLanes,
   kSetRights,
 };
 
@@ -63,8 +72,8 @@ inline constexpr std::uint32_t kHelloFlagsKnown =
 struct Hello {
   static constexpr Kind kKind = Kind::kHello;
   Header header;
-  std::uint32_t protocol_version;
-  std::uint32_t layout_version;
+  std::uint32_t version;  // kChannelVersion
+  std::uint32_t zero;
   std::uint32_t flags;
   char name[kApplicationNameMax];
 };
@@ -86,12 +95,6 @@ struct Offer {
 
 struct Mapped {
   static constexpr Kind kKind = Kind::kMapped;
-  Header header;
-};
-
-// In place of Mapped, where VerdictLine::lanes is not 0: the library reads a ring for each lane.
-struct MappedLanes {
-  static constexpr Kind kKind = Kind::kMappedLanes;
   static constexpr std::uint32_t kAnyHome = ~std::uint32_t{0};
   Header header;
   std::uint32_t home;  // the io lcore that it asks for
@@ -99,7 +102,7 @@ struct MappedLanes {
 
 enum class Reply : std::uint32_t {
   kDone = 0,
-  kVersion,        // library and dataplane have different protocol or layout versions
+  kVersion,        // library and dataplane have different versions of the channel
   kTooMany,        // applications, bindings or channels
   kNoMemory,       // for the arenas, or no open files
   kTaken,          // somebody else is bound to that type
@@ -114,22 +117,19 @@ struct Answer {
   Reply reply;
 };
 
-// What a refusal is about, for people. Follows the Answer to a Hello, and that to a Bind which asks
-// for it. Earlier libraries never read it, and earlier dataplanes don't send it.
+// What a refusal is about, for people. Follows each Answer that refuses a Hello, Mapped or Bind.
 struct Reason {
   static constexpr Kind kKind = Kind::kReason;
   static constexpr std::size_t kBytes = 480;  // with its final 0
   Header header;
   char text[kBytes];
 };
-// In Bind::mode. Only where VerdictLine::gives_reasons is not 0.
-inline constexpr std::uint32_t kBindAsksReason = 0x100;
 
 struct Bind {
   static constexpr Kind kKind = Kind::kBind;
   Header header;
   std::uint32_t type;
-  std::uint32_t mode;  // a BindMode, and kBindAsksReason
+  std::uint32_t mode;  // a BindMode
 };
 
 struct Unbind {

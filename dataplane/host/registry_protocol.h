@@ -22,8 +22,7 @@ enum class RegistryVerb : std::uint8_t {
   kRights = 6,    // answered by the line "all", or by lines such as "call PATTERN"
 };
 
-// Bits of a request's flags. Nodes of earlier releases take any of them for kWaits, which means
-// nothing to a write.
+// Bits of a request's flags.
 inline constexpr std::uint8_t kWaits = 1;   // for a change instead of an empty answer
 inline constexpr std::uint8_t kGoesOn = 2;  // a drained node takes it, since it is no new work
 // Only a program of the node's own user, or of root, may set these.
@@ -157,7 +156,8 @@ struct ConsensusReport {
   std::uint8_t zone_rule_degraded;
   std::uint8_t is_drained;
   std::uint8_t checks_streams;  // it may lack entries that it has to keep, and fetches those
-  std::uint8_t reserved[6];
+  std::uint8_t level;           // the cluster's, as far as this node has applied it
+  std::uint8_t reserved[5];
   std::uint64_t term, commit, applied, first, last, stable, snapshot;
   std::uint64_t voters, learners;  // bit n - 1: node n
   std::uint64_t elections_won, proposals, entries_applied, reads, snapshots_made,
@@ -171,7 +171,7 @@ struct ConsensusReport {
     std::uint8_t reserved[6];
   } members[64];
   char stopped[512];  // why consensus stopped; "" while it runs
-  // How full the replicated state is. Earlier releases end before this.
+  // How full the replicated state is.
   struct Room {
     std::uint64_t used, most;
   };
@@ -194,13 +194,11 @@ struct ConsensusReport {
       std::uint8_t wishes_for_node;  // 0: it wishes for no change
       MembershipVerb wishes_to;      // kAdd, kAddLearner or kRemove
     } nodes[64];
-    // An earlier release ends before this.
     std::uint64_t abstains;  // 1: its disk may have lost a vote of this slot, so it casts none
     std::uint64_t with_outdated_founding;  // nodes that offer a key, and cannot be added
     std::uint32_t delay_ms[64];            // how long commands were overdue while that member led
   } byzantine;
 };
-inline constexpr std::size_t kConsensusReportBytesMin = offsetof(ConsensusReport, keys_room);
 static_assert(std::is_trivially_copyable_v<ConsensusReport>);
 static_assert(sizeof(RegistryReplyHeader) + sizeof(ConsensusReport) <= 4096);  // the least message
 

@@ -19,16 +19,6 @@ bool is_directory_of(const std::string& path, uid_t user) {
          ::access(path.c_str(), X_OK) == 0;
 }
 
-// The one that user_directory() names, and those where earlier releases made a user's sockets.
-std::vector<std::string> directories_of(uid_t user) {
-  const std::string number = std::to_string(user);
-  std::vector<std::string> all{user_directory(user), "/tmp/ringroad-" + number,
-                               "/run/user/" + number + "/ringroad"};
-  const std::string session = path_from_environment("XDG_RUNTIME_DIR");
-  if (!session.empty()) all.push_back(session + "/ringroad");
-  return all;
-}
-
 // Who called sudo. Only root is told, since it may use everybody's nodes.
 uid_t caller() {
   const char* number = ::getuid() == 0 ? std::getenv("SUDO_UID") : nullptr;
@@ -70,15 +60,14 @@ std::vector<std::string> socket_directories() {
   const std::string own = runtime_directory();
   if (!path_from_environment("RINGROAD_RUNTIME_DIR").empty()) return {own};
   std::vector<std::string> found;
-  const auto add_those_of = [&found](uid_t user) {
-    for (std::string& directory : directories_of(user)) {
-      const bool is_new = std::ranges::find(found, directory) == found.end();
-      if (is_new && is_directory_of(directory, user)) found.push_back(std::move(directory));
-    }
+  const auto add_that_of = [&found](uid_t user) {
+    std::string directory = user_directory(user);
+    const bool is_new = std::ranges::find(found, directory) == found.end();
+    if (is_new && is_directory_of(directory, user)) found.push_back(std::move(directory));
   };
-  add_those_of(::getuid());
+  add_that_of(::getuid());
   if (::access(kSystemDirectory, X_OK) == 0) found.emplace_back(kSystemDirectory);
-  add_those_of(caller());
+  add_that_of(caller());
   if (found.size() < 2) return found.empty() ? std::vector{own} : found;
   // By directory and not by socket: a killed node's number must not lead to another cluster.
   std::vector<std::string> running, others;

@@ -193,9 +193,7 @@ void Lanes::close(Nanos now) {
   }
   for (const auto& one : lanes_) (void)one->exchange();
   for (const auto& program : spread_) {
-    if (program == nullptr) continue;
-    (void)program->drain();
-    program->publish();
+    if (program != nullptr) program->publish();
   }
 }
 

@@ -42,25 +42,16 @@ class Guest final : public Endpoint {
 
 SpreadProgram::SpreadProgram(Endpoint& program, Lane& home, std::uint32_t lanes)
     : program_(program), home_(home), node_(home.node().sender()) {
-  if (program.on_lane((home.number() + 1) % lanes) == nullptr) {
-    const std::uint32_t bytes_max = home.node().config().limits.message_bytes_max;
-    inbox_ = std::make_unique<ProgramInbox>(  // at start
-        program, home.loop(), node_.self(), lanes, bytes_max);
-  }
   for (std::size_t i = 0; i + 1 < lanes; ++i) {
     const std::size_t lane = (home.number() + 1 + i) % lanes;
-    Endpoint& receiver = inbox_ == nullptr ? *program.on_lane(lane) : inbox_->receiver(lane);
+    Endpoint& receiver = *program.on_lane(lane);
     guests_[lane] = std::make_unique<Guest>(receiver, home.relay_to(lane));  // at start
   }
 }
 
-// The inbox comes last, since the program's poll makes room for it.
 std::uint32_t SpreadProgram::poll(Nanos now, Sender& /*sender*/) {
   now_ = now;
-  const std::uint32_t work = program_.poll(now, sender());
-  if (inbox_ == nullptr) return work;
-  (void)drain();
-  return work + own_ring().poll(now, node_) + inbox_->take_delivered();
+  return program_.poll(now, sender());
 }
 
 std::uint32_t SpreadProgram::send_burst(std::span<const OutboundMessage> messages,

@@ -12,45 +12,35 @@
 
 #include "dataplane/core/flow_lane.h"
 #include "dataplane/lanes/lane.h"
-#include "dataplane/lanes/program_inbox.h"
 
 namespace ringroad {
 
 class SpreadProgram final : public Endpoint, private Sender {
  public:
-  // `program` and `home` outlive it. The node has so many `lanes`.
+  // `program` and `home` outlive it. The node has so many `lanes`, and the program a ring for each.
   SpreadProgram(Endpoint& program, Lane& home, std::uint32_t lanes);
 
   Lane& home() const { return home_; }
   // The Guest, for a lane other than the home.
   Endpoint* on_lane(std::size_t lane) override { return guests_[lane].get(); }
-  // As ProgramInbox::drain().
-  bool drain() {
-    if (inbox_ == nullptr) return true;
-    own_ring().publish();
-    return inbox_->drain();
-  }
 
   DeliverResult on_message(const InboundMessage& message) override {
-    return receiver().on_message(message);
+    return program_.on_message(message);
   }
   std::size_t on_messages(const InboundBurst& burst) override {
-    return receiver().on_messages(burst);
+    return program_.on_messages(burst);
   }
-  bool has_room(std::uint32_t length) override { return receiver().has_room(length); }
-  std::optional<Occupancy> occupancy() override { return receiver().occupancy(); }
-  void on_held_back() override { receiver().on_held_back(); }
+  bool has_room(std::uint32_t length) override { return program_.has_room(length); }
+  std::optional<Occupancy> occupancy() override { return program_.occupancy(); }
+  void on_held_back() override { program_.on_held_back(); }
   // Only messages within the node end alone.
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override {
     program_.on_outcome(peer, token, outcome);
   }
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;
   std::uint32_t poll(Nanos now, Sender& sender) override;
-  void publish() override {
-    if (inbox_ != nullptr) own_ring().publish();
-    program_.publish();
-  }
-  bool arm() override { return program_.arm() && (inbox_ == nullptr || inbox_->is_idle()); }
+  void publish() override { program_.publish(); }
+  bool arm() override { return program_.arm(); }
   void disarm() override { program_.disarm(); }
   void on_peers(const Sender& /*sender*/) override { program_.on_peers(sender()); }
   const ProgramFacts* facts() const override { return program_.facts(); }
@@ -81,9 +71,6 @@ class SpreadProgram final : public Endpoint, private Sender {
     return node_.backpressure(peer, priority);
   }
 
-  Endpoint& own_ring() { return inbox_->receiver(home_.number()); }
-  // Behind a backlog the home queues like the other lanes, or they would take all the room.
-  Endpoint& receiver() { return drain() ? program_ : own_ring(); }
   // Each link has lane 0, so a program at home there needs only its node.
   Sender& sender() { return home_.number() == 0 ? node_ : *this; }
   std::uint8_t wanted_lane(NodeId peer) const;
@@ -91,8 +78,7 @@ class SpreadProgram final : public Endpoint, private Sender {
 
   Endpoint& program_;
   Lane& home_;
-  Sender& node_;                         // of `home_`
-  std::unique_ptr<ProgramInbox> inbox_;  // null: the program has a ring for each lane
+  Sender& node_;  // of `home_`
   std::array<std::unique_ptr<Endpoint>, kLanesMax> guests_;
   std::array<std::array<FlowLane, kPriorities>, kNodesMax + 1> flows_;  // by peer
   Nanos now_;

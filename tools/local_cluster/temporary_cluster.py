@@ -95,16 +95,15 @@ class TemporaryCluster:
         return self.start_ready(
             "control", programs.node(self.build, programs.CONTROL, config))
 
-    def dataplanes(self, configs: typing.Iterable[str], build: str | None = None) -> list[Program]:
+    def dataplanes(self, configs: typing.Iterable[str]) -> list[Program]:
         """Starts one for each configuration, all at once. Returns when all are ready."""
-        return self._start_all("dataplane", programs.DATAPLANE, configs, build)
+        return self._start_all("dataplane", programs.DATAPLANE, configs)
 
     def controls(self, configs: typing.Iterable[str]) -> list[Program]:
         return self._start_all("control", programs.CONTROL, configs)
 
-    def _start_all(self, name: str, program: str, configs: typing.Iterable[str],
-                   build: str | None = None) -> list[Program]:
-        started = [self.start(name, *programs.node(build or self.build, program, config))
+    def _start_all(self, name: str, program: str, configs: typing.Iterable[str]) -> list[Program]:
+        started = [self.start(name, *programs.node(self.build, program, config))
                    for config in configs]
         for one in started:
             one.wait_for("ready")

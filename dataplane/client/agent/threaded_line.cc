@@ -87,9 +87,8 @@ void ThreadedLine::stop() {
 void ThreadedLine::run() {
   for (Lock held = lock(); !is_stopped_;) {
     if (!is_attached_ && monotonic_now() >= attach_at_) {
-      is_attached_ = dist_net_reconnect(context_) == DIST_NET_SUCCESS;
+      on_reconnected(dist_net_reconnect(context_));
       attach_at_ = monotonic_now() + kAttachPause;
-      if (is_attached_) later({}, [this] { ask_for_rights(); });
     }
     const Nanos next = pass();
     if (!is_stopped_) sleep_until(held, next);

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""The agents of team.cc on three nodes. Workers and nodes are killed, and all nodes restart.
-
-With RINGROAD_EARLIER_BUILD the nodes begin as those of that build, and each restart is an upgrade.
-"""
+"""The agents of team.cc on three nodes. Workers and nodes are killed, and all nodes restart."""
 
 import os
 import signal
@@ -42,17 +39,16 @@ def test_each_event_goes_to_one_member_of_a_group(scene: harness.Scene) -> None:
 
 
 def restart(cluster: Cluster, node: int) -> None:
-    """As an upgrade does. Returns when the node has caught up."""
+    """Returns when the node has caught up."""
     for program in cluster.controls[node], cluster.nodes[node]:
         program.end(60)
-    cluster.builds[node] = cluster.scene.build
     cluster.start(node)
     cluster.start_controls(node)
     cluster.ask(node, "agent", "list")
 
 
 def test_all_jobs_outlive_a_worker_a_node_and_a_rolling_restart(scene: harness.Scene) -> None:
-    cluster = Cluster(scene, first_build=os.environ.get("RINGROAD_EARLIER_BUILD"))
+    cluster = Cluster(scene)
     cluster.leader()
     team = scene.program(TEAM)
     bob = start_worker(scene, "bob", 2)

@@ -401,7 +401,7 @@ def test_ctrl_c_ends_a_ping_with_its_figures_and_a_question_by_the_signal(scene)
 
 def test_version_is_told_with_the_nodes_when_it_answers(scene):
     cli = Cli(scene)
-    assert cli.run("version").out == ["ringroad 0.5.0", "node 1   0.1.0"]
+    assert cli.run("version").out == ["ringroad 0.6.0", "node 1   0.1.0"]
     assert cli.json("version")["node"]["version"] == "0.1.0"
     cli.fake.close()
     assert cli.json("version")["node"] is None

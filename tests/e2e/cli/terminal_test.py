@@ -111,7 +111,7 @@ def test_history_is_kept_and_is_nobody_elses(scene):
     terminal.type("\x1b[A")
     terminal.wait_for("version")
     terminal.type("\r")
-    assert "ringroad 0.5.0" in plain(terminal.wait_for(PROMPT))
+    assert "ringroad 0.6.0" in plain(terminal.wait_for(PROMPT))
     terminal.type("\x04")
     terminal.finish()
 
@@ -122,7 +122,7 @@ def test_without_a_place_for_history_the_shell_works(scene):
         pass  # a file where the folder belongs
     terminal = start_shell(cli)
     terminal.type("version\r")
-    assert "ringroad 0.5.0" in plain(terminal.wait_for(PROMPT))
+    assert "ringroad 0.6.0" in plain(terminal.wait_for(PROMPT))
     terminal.type("\x04")
     assert terminal.finish() == 0
 

@@ -17,9 +17,6 @@ int main(int argc, char** argv) {
     std::printf("%s %d - %s\n", is_true ? "ok" : "not ok", ++cases, what);
   };
   check(std::size(constants) > 80, "every constant has a value");
-  check(dist_registry_compare_t::DIST_REGISTRY_IF_ABSENT == DIST_REGISTRY_IF_ABSENT &&
-            dist_registry_event_t::DIST_REGISTRY_EXPIRED == DIST_REGISTRY_EXPIRED,
-        "constants of the registry are members too, as earlier programs name them");
   check(std::string_view{dist_net_strerror(DIST_NET_WOULD_BLOCK)} == "DIST_NET_WOULD_BLOCK",
         "errors have names");
   check(std::string_view{dist_net_outcome_name(DIST_NET_NO_RECEIVER)} == "DIST_NET_NO_RECEIVER" &&

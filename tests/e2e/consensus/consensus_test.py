@@ -21,7 +21,7 @@ class Cluster:
     `checkpoint_kb` is for mode="byzantine". `prefix(node)` is a command that runs its programs."""
 
     def __init__(self, scene, count=3, members=None, changes=None, checkpoint_kb=None,
-                 is_sealed=False, prefix=lambda node: (), first_build=None, **consensus):
+                 is_sealed=False, prefix=lambda node: (), **consensus):
         self.scene, self.prefix = scene, prefix
         self.ids = list(range(1, count + 1))
         self.members = self.ids[: members or count]
@@ -39,7 +39,7 @@ class Cluster:
             if is_sealed:
                 keys["security"] = {"tls": {"directory": scene.path(f"tls/node-{node}")}}
             self.configs[node] = scene.config(node, self.ids, **keys, **(changes or {}))
-        self.builds = dict.fromkeys(self.ids, first_build or scene.build)
+        self.builds = dict.fromkeys(self.ids, scene.build)
         self.nodes, self.controls = {}, {}
         self.start(*self.ids)
         self.start_controls(*self.ids)

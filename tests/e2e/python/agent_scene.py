@@ -16,16 +16,15 @@ T = typing.TypeVar("T")
 
 
 class Cluster:
-    """Three nodes that agree, and the agents of the test. A restart upgrades a node from
-    `first_build` to the scene's."""
+    """Three nodes that agree, and the agents of the test."""
 
-    def __init__(self, scene: harness.Scene, first_build: str | None = None) -> None:
+    def __init__(self, scene: harness.Scene) -> None:
         self.scene = scene
         use_client(scene)
         scene.fabric(len(NODES))
         self.configs = {node: scene.config(node, NODES, **scene.make_log(node, NODES))
                         for node in NODES}
-        self.dataplanes = dict(zip(NODES, scene.dataplanes(self.configs.values(), first_build)))
+        self.dataplanes = dict(zip(NODES, scene.dataplanes(self.configs.values())))
         scene.ready(self.configs.values())
 
     def socket(self, node: int) -> str:

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""The application team.py on three nodes, while programs and nodes fail and restart.
-
-With RINGROAD_EARLIER_BUILD the nodes begin as those of that build, and each restart is an upgrade.
-"""
+"""The application team.py on three nodes, while programs and nodes fail and restart."""
 from __future__ import annotations
 
 import os
@@ -23,7 +20,7 @@ def test_the_example_has_at_most_120_lines(_: harness.Scene) -> None:
 
 def test_ten_thousand_jobs_outlive_a_worker_a_node_and_a_rolling_restart(
         scene: harness.Scene) -> None:
-    cluster = Cluster(scene, os.environ.get("RINGROAD_EARLIER_BUILD"))
+    cluster = Cluster(scene)
     me = cluster.agent("test", 1)
     for worker in [cluster.team(node, name, "work") for node, name in ((2, "ann"), (3, "ben"))]:
         worker.wait_for("working")

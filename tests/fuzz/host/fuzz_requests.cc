@@ -86,6 +86,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       message.insert(message.end(), piece.begin(), piece.end());
       const Header header{Kind{piece.front()}, static_cast<std::uint32_t>(message.size())};
       std::memcpy(message.data(), &header, sizeof header);
+      // The input has a version's distance from ours, so that the seeds stay valid.
+      if (header.kind == Kind::kHello && piece.size() > 1)
+        message[sizeof header] += kChannelVersion;
       (void)send_bytes(program.get(), std::as_bytes(std::span(message)), {});
     }
     server->service(now = now + milliseconds(100));

@@ -5,7 +5,9 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
+#include <mutex>
 #include <vector>
 
 #include "dataplane/base/byte_order.h"
@@ -30,6 +32,7 @@ class BusyProgram final : public Endpoint {
     EXPECT_EQ(message.length, kBytes);
     message.copy_to(payload.data());
     const auto number = load_le<std::uint64_t>(payload.data());
+    const std::lock_guard lock(delivery_);
     std::uint64_t& last = last_[message.priority.value];
     EXPECT_GT(number, last) << "priority " << int{message.priority.value};
     last = number;
@@ -51,12 +54,14 @@ class BusyProgram final : public Endpoint {
   void publish() override {}
   bool arm() override { return true; }
   void disarm() override {}
+  Endpoint* on_lane(std::size_t) override { return this; }
 
   std::uint64_t ended() const { return outcomes[1] + outcomes[2] + outcomes[3] + outcomes[4]; }
 
   bool is_sending = false;
   std::uint32_t priorities = 0xfe;  // at which it sends, a bit each
-  std::uint64_t sent = 0, received = 0;
+  std::uint64_t sent = 0;
+  std::atomic<std::uint64_t> received = 0;
   std::array<std::uint64_t, 5> outcomes{};
 
  private:
@@ -84,6 +89,7 @@ class BusyProgram final : public Endpoint {
   std::vector<std::byte> payloads_;
   std::array<std::vector<std::size_t>, kPriorities> free_;
   std::array<std::uint64_t, kPriorities> next_{}, last_{};
+  std::mutex delivery_;  // each lane's thread delivers
 };
 
 }  // namespace ringroad

@@ -11,7 +11,6 @@
 
 #include "dataplane/base/byte_order.h"
 #include "dataplane/core/frame.h"
-#include "dataplane/lanes/spread_program.h"
 #include "dataplane/node/node_wire.h"
 #include "tests/pmd/node/lane_host.h"
 #include "tests/unit/core/quiet_trace.h"
@@ -268,7 +267,7 @@ TEST_F(NodeLanes, AProgramThatDoesNotReadHoldsUpItsMessagesAndLosesNone) {
   RecordingEndpoint halted;
   halted.busy = true;
   hosts_[1]->lanes().detach(0);
-  hosts_[1]->lanes().attach(0, halted, 2);  // so lane 1 fills its inbox
+  hosts_[1]->lanes().attach(0, halted, 2);
   ASSERT_EQ(hosts_[1]->lanes().bind(0, LaneHost::type_of(0), BindMode::kExclusive),
             BindResult::kBound);
   BusyProgram& sender = hosts_[0]->programs[0];
@@ -279,26 +278,6 @@ TEST_F(NodeLanes, AProgramThatDoesNotReadHoldsUpItsMessagesAndLosesNone) {
   sender.is_sending = halted.busy = false;
   EXPECT_TRUE(run_until([&] { return halted.received.size() == sender.sent; }));
   hosts_[1]->lanes().detach(0);
-}
-
-// Seven programs share a relay, the last alone at its priority. Only that one's receiver reads.
-TEST_F(NodeLanes, TheHomeLaneQueuesBehindTheBacklogOfAnother) {
-  start();
-  RecordingEndpoint slow;
-  slow.busy = true;
-  SpreadProgram spread{slow, hosts_[1]->lanes().lane(0), kLanes};
-  const auto deliver = [](Endpoint& lane, std::string_view text) {
-    const std::span<const std::byte> bytes = std::as_bytes(std::span(text));
-    EXPECT_EQ(lane.on_message({.from = NodeId{1}, .length = 1, .pieces = {&bytes, 1}}),
-              DeliverResult::kDelivered);
-    lane.publish();
-  };
-  deliver(*spread.on_lane(1), "a");
-  deliver(spread, "b");
-  deliver(*spread.on_lane(1), "c");
-  slow.busy = false;
-  EXPECT_TRUE(spread.drain());
-  EXPECT_EQ(slow.received, (std::vector<std::string>{"a", "b", "c"}));
 }
 
 TEST_F(NodeLanes, ReceiversThatDoNotReadLeaveRoomInTheRelay) {

@@ -43,6 +43,7 @@ struct RecordingEndpoint final : Endpoint {
   bool arm() override { return true; }
   void disarm() override {}
   void set_trace(MessageTrace* told) override { trace = told; }
+  Endpoint* on_lane(std::size_t) override { return this; }  // if one thread runs all lanes
 
   bool busy = false, refuses = false;
   MessageTrace* trace = nullptr;

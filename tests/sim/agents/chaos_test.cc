@@ -9,8 +9,7 @@ namespace {
 
 class ChaosRun {
  public:
-  explicit ChaosRun(std::uint64_t seed)
-      : path_(random_path(seed)), team_(seed, seed % 4 == 0, path_), is_earlier_(seed % 4 == 0) {}
+  explicit ChaosRun(std::uint64_t seed) : path_(random_path(seed)), team_(seed, path_) {}
 
   void run() {
     team_.declare([&](machine::Keep& keep) {
@@ -23,7 +22,6 @@ class ChaosRun {
       check_that_no_job_waits();
     });
     for (int i = 0; i < 40; ++i) {
-      if (i == 15 && std::exchange(is_earlier_, false)) upgrade();
       act();
       team_.run_for(milliseconds(draw(400)));
       team_.check_snapshot();
@@ -83,22 +81,15 @@ class ChaosRun {
                                     .heeds_revocation = draw(2) == 0}));
   }
 
-  void upgrade() {
-    team_.set_earlier_release(false);
-    EXPECT_TRUE(team_.run_until([&] { return team_.queue().is_scheduled; }));
-    calm_since_ = team_.now();
-  }
-
   void submit() {
     const bool is_large = draw(8) == 0;
     const std::size_t count = 1 + draw(is_large ? 3 : 30);
     const std::string data = std::to_string(jobs_.size()).append(is_large ? 70'000 : 0, '.');
-    const Nanos delay = is_earlier_ || draw(3) != 0 ? Nanos{} : milliseconds(draw(5000)),
-                now = team_.now();
+    const Nanos delay = draw(3) != 0 ? Nanos{} : milliseconds(draw(5000)), now = team_.now();
     const std::uint64_t first = team_.submit(count, data, {.delay = delay});
     for (std::uint64_t id = first; id < first + count; ++id) {
       jobs_[id].data = data;
-      jobs_[id].has_kept_result = id == first && !was_earlier_;
+      jobs_[id].has_kept_result = id == first;
       ids_.push_back(id);
       jobs_[id].not_before = now + delay;
     }
@@ -128,7 +119,7 @@ class ChaosRun {
       team_.run_for(milliseconds(draw(4000)));
       team_.cluster.heal();
       calm_since_ = team_.now();
-    } else if (!is_earlier_) {
+    } else {
       auto& [id, job] = *std::next(jobs_.rbegin(), draw(std::min<std::size_t>(jobs_.size(), 40)));
       job.is_cancelled |= team_.cancel(id) == DIST_AGENT_OK;
     }
@@ -150,7 +141,7 @@ class ChaosRun {
   // The first rule: no due job waits, in the queue or in a window, while a capable worker is idle.
   void check_that_no_job_waits() {
     const Nanos now = team_.now();
-    if (now.count / 1'000'000 % 20 != 0 || !team_.cluster.runs(1) || is_earlier_) return;
+    if (now.count / 1'000'000 % 20 != 0 || !team_.cluster.runs(1)) return;
     const machine::State& state = team_.cluster.any(1).machine().state();
     const machine::Stream* const queue = state.streams.find(bytes_in("q/work"));
     if (queue == nullptr || !queue->is_scheduled) return;
@@ -236,8 +227,7 @@ class ChaosRun {
   const consensus::ReplicaCluster::Path path_;
   Team team_;
   const std::uint32_t attempts_max_ = 1 + draw(5);
-  bool is_earlier_, is_calm_ = false;
-  const bool was_earlier_ = is_earlier_;
+  bool is_calm_ = false;
   Nanos calm_since_;                          // the latest fault of the cluster has ended
   std::map<std::uint64_t, Nanos> due_since_;  // by position
   std::vector<std::uint64_t> ids_;            // likewise, from 1 on

@@ -216,15 +216,12 @@ TEST(Attempts, AChosenTimeoutIsNotExtendedAndTheLateHandlerLearnsOfIt) {
 }
 
 TEST(Attempts, JobsInAWindowDoNotTimeOut) {
-  for (const bool is_earlier_release : {false, true}) {
-    Team team(1, is_earlier_release);
-    team.declare([](auto& keep) { keep.patience = seconds(2); });
-    for (const char* name : {"a", "b"})
-      team.hire(name, always({milliseconds(500)}), {.window = 16});
-    team.submit(60);
-    EXPECT_EQ(team.finish(), 60U);
-    EXPECT_EQ(team.starts.size(), 60U);
-  }
+  Team team;
+  team.declare([](auto& keep) { keep.patience = seconds(2); });
+  for (const char* name : {"a", "b"}) team.hire(name, always({milliseconds(500)}), {.window = 16});
+  team.submit(60);
+  EXPECT_EQ(team.finish(), 60U);
+  EXPECT_EQ(team.starts.size(), 60U);
 }
 
 TEST(Attempts, ADeadWorkerUsesOnlyThoseOfItsRunningJobs) {
@@ -400,29 +397,6 @@ TEST(DeadLetters, AreIndexedAgainWhileTheirNeighboursRun) {
   for (const auto& [id, position] : {std::pair{first, 1U}, {first + 1, 4U}, {first + 2, 3U}}) {
     EXPECT_EQ(team.index().position_of_job(team.queue(), id), position);
   }
-}
-
-TEST(Upgrade, JobsInEachStateGoOnUnderTheNewRules) {
-  Team team(1, true);
-  const std::uint64_t first = team.submit(40);
-  const auto handler = [=](const Message& job) {
-    return Plan{seconds((job.id - first) % 5 == 0 ? 50 : 0)};
-  };
-  team.hire("stays", handler, {.threads = 2, .window = 4});
-  Agent& dies = team.hire("dies", handler, {.threads = 2});
-  team.run_for(seconds(1));
-  World::halt(dies);
-  team.run_for(seconds(5));
-  ASSERT_FALSE(team.queue().returned.empty());
-  EXPECT_EQ(team.cancel(first + 39), DIST_AGENT_UNSUPPORTED);
-  team.set_earlier_release(false);
-  ASSERT_TRUE(team.run_until([&] { return team.queue().is_scheduled; }));
-  EXPECT_EQ(team.queue().entries(), 40 - team.results.size());
-  EXPECT_EQ(team.inspect(first).state, "running");
-  EXPECT_EQ(team.cancel(first + 39), DIST_AGENT_OK);
-  EXPECT_EQ(team.finish(seconds(300)), 39U);
-  EXPECT_EQ(team.starts.size(), 39U + 2);
-  EXPECT_EQ(team.queue().bytes, 0U);
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ TEST(Paths, RandomOnesRunAWindowOfJobsInAFewRoundTrips) {
     SCOPED_TRACE(join("seed ", std::to_string(seed)));
     constexpr std::int64_t kJobs = 256, kWindow = 32;
     const Nanos run_time = seed % 2 == 0 ? milliseconds(50) : Nanos{};
-    Team team(seed, false, path);
+    Team team(seed, path);
     team.hire("only", always({run_time}), {.window = kWindow, .node = team.cluster.follower()});
     team.submit(kJobs);
     const Nanos begun = team.now();
@@ -38,7 +38,7 @@ TEST(Paths, WorkersKeepTheirLeasesAndJobsWhenTheLeaderDies) {
   const char* const seeds = std::getenv("RINGROAD_SEEDS");
   for (std::uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : 4); ++seed) {
     SCOPED_TRACE(join("seed ", std::to_string(seed)));
-    Team team(seed, false, kLongestPath);
+    Team team(seed, kLongestPath);
     const std::uint16_t leader = team.cluster.leader();
     Agent& worker = team.hire("only", always({seconds(10)}), {.node = team.cluster.follower()});
     const machine::LeaseId lease = worker.presence().lease();
@@ -54,7 +54,7 @@ TEST(Paths, WorkersKeepTheirLeasesAndJobsWhenTheLeaderDies) {
 }
 
 TEST(Paths, AWorkerThatClosesDeliversItsLastResults) {
-  Team team(1, false, {{.round_trip = milliseconds(450)}});  // with a queue
+  Team team(1, {{.round_trip = milliseconds(450)}});  // with a queue
   Agent& worker = team.open("only", team.cluster.follower());
   std::shared_ptr<Source> source;
   ASSERT_EQ(serve(worker, "work", "q/work", 4, team.soon(), source), DIST_AGENT_OK);
@@ -70,7 +70,7 @@ TEST(Paths, AWorkerThatClosesDeliversItsLastResults) {
 }
 
 TEST(Paths, AnAgentIsSureOfItsLeaseFromTheStart) {
-  Team team(1, false, {{.round_trip = milliseconds(450)}});
+  Team team(1, {{.round_trip = milliseconds(450)}});
   const Presence& presence = team.open("first", team.cluster.follower()).presence();
   const machine::LeaseId lease = presence.lease();
   EXPECT_FALSE(team.run_until([&] { return !presence.surely_has(lease); }, seconds(10)));

@@ -2,11 +2,9 @@
 
 namespace ringroad::agent {
 
-Team::Team(std::uint64_t seed, bool is_earlier_release,
-           const std::optional<consensus::ReplicaCluster::Path>& path)
+Team::Team(std::uint64_t seed, const std::optional<consensus::ReplicaCluster::Path>& path)
     : World(seed) {
   if (path) set_paths(*path);
-  if (is_earlier_release) set_earlier_release(true);
   boss = &open("boss");
   RR_CHECK(await_results(*boss, soon(), results_) == DIST_AGENT_OK);
   each_step([this] {

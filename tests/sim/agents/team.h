@@ -43,7 +43,7 @@ class Team : public World {
     std::uint64_t due_in_ms = 0;
   };
 
-  explicit Team(std::uint64_t seed = 1, bool is_earlier_release = false,
+  explicit Team(std::uint64_t seed = 1,
                 const std::optional<consensus::ReplicaCluster::Path>& path = {});
 
   Agent& hire(const std::string& name, const Handler& handler, const WorkerOptions& options = {});

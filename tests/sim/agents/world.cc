@@ -159,19 +159,6 @@ Agent& World::open(const std::string& name, std::uint16_t node) {
 void World::halt(Agent& agent, bool is_halted) { SimulatedLine::of(agent).is_halted = is_halted; }
 bool World::is_halted(Agent& agent) { return SimulatedLine::of(agent).is_halted; }
 
-// Members greet each other when their link comes up.
-void World::set_earlier_release(bool is_earlier) {
-  cluster.tamper([is_earlier](NodeId, NodeId, std::vector<std::byte>& bytes) {
-    auto message = stream::decode(bytes);
-    if (!message || !is_earlier) return;
-    message->level = machine::kLevelStreams;
-    bytes = stream::encode(*message);
-  });
-  for (const std::uint16_t node : consensus::kNodes) cluster.isolate(node);
-  run_for(milliseconds(50));
-  cluster.heal();
-}
-
 void World::set_paths(const consensus::ReplicaCluster::Path& path,
                       consensus::ReplicaConfig config) {
   config.raft.follows_round_trips = true;

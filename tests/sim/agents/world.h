@@ -26,8 +26,6 @@ class World {
   // As SIGSTOP. To the cluster, an agent that never goes on was killed.
   static void halt(Agent& agent, bool is_halted = true);
   static bool is_halted(Agent& agent);
-  // While set, members say that they know only level 2.
-  void set_earlier_release(bool is_earlier);
 
   // Sets the path between all nodes, whose timers then follow it. Call it before the first open().
   void set_paths(const consensus::ReplicaCluster::Path& path,

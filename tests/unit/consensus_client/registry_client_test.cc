@@ -331,6 +331,15 @@ TEST_F(RegistryClientTest, SaysWhyAQuestionNeverLeft) {
   }
 }
 
+TEST_F(RegistryClientTest, SaysThatTheNodeHasComeBackAsAnotherVersion) {
+  client_.set_other_version(true);
+  ask(put("a"), 1, seconds(1));
+  ASSERT_TRUE(client_.poll_request(now_).has_value());
+  client_.on_unsent(DIST_REGISTRY_DISCONNECTED, now_);
+  pass(seconds(2));
+  EXPECT_EQ(ends_, (Ends{{1, DIST_REGISTRY_OTHER_VERSION}}));
+}
+
 TEST_F(RegistryClientTest, AForgottenQuestionNeitherEndsNorHoldsOthersUp) {
   open_session();
   ask(put("a"), 1);

@@ -30,16 +30,14 @@ TEST(Client, PeersThatComeAndGoAreKnownWithoutAttachingAgain) {
   EXPECT_TRUE(info.connected[1]);
 }
 
-TEST(Client, ToldOfTheKernelsAndOfNoneByADataplaneOfAnEarlierRelease) {
+TEST(Client, IsToldOfTheKernels) {
   char name[16] = "garbage";
   EXPECT_EQ(dist_net_get_kernels(nullptr, name), DIST_NET_NOT_STARTED);
-  for (const char* kernels : {"avx512", ""}) {
-    NodeThread node({NodeId{2}}, [&](HostServerConfig& config) { config.kernels = kernels; });
-    Client program(node.socket);
-    ASSERT_EQ(program.error, DIST_NET_SUCCESS);
-    ASSERT_EQ(dist_net_get_kernels(program, name), DIST_NET_SUCCESS);
-    EXPECT_STREQ(name, kernels);
-  }
+  NodeThread node({NodeId{2}}, [&](HostServerConfig& config) { config.kernels = "avx512"; });
+  Client program(node.socket);
+  ASSERT_EQ(program.error, DIST_NET_SUCCESS);
+  ASSERT_EQ(dist_net_get_kernels(program, name), DIST_NET_SUCCESS);
+  EXPECT_STREQ(name, "avx512");
 }
 
 TEST(Client, ALinkIsSeenToEndAndToComeBackThoughAMessageFoundItsEndFirst) {

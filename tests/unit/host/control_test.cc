@@ -229,7 +229,7 @@ TEST_F(AttachedControl, ADozingControlIsRungOnlyForWhatCannotWaitOrPilesUp) {
   };
   EXPECT_EQ(events_until_rung(true, true), kControlRing / 8 + 1);
   EXPECT_EQ(events_until_rung(true, false), 1U);
-  EXPECT_EQ(events_until_rung(false, true), 1U) << "as a control process of an earlier release";
+  EXPECT_EQ(events_until_rung(false, true), 1U) << "it does not doze";
 }
 
 TEST_F(AttachedControl, ASleepingControlIsRungAndASleepingDataplaneToo) {

@@ -46,8 +46,7 @@ std::uint64_t bytes_taken(const FileDescriptor& memory) {
 
 Hello hello_of_this_release() {
   auto hello = make_message<Hello>();
-  hello.protocol_version = kProtocolVersion;
-  hello.layout_version = kLayoutVersion;
+  hello.version = kChannelVersion;
   return hello;
 }
 
@@ -295,14 +294,20 @@ TEST(Hostile, MalformedSocketMessagesAreHungUpOn) {
   expect_alive(node);
 }
 
-TEST(Hostile, AnotherReleaseIsToldSo) {
+TEST(Hostile, AnotherVersionIsToldWhatToRestart) {
   NodeThread node;
-  RawProgram program{node.socket};
-  auto hello = hello_of_this_release();
-  ++hello.protocol_version;
-  ASSERT_TRUE(program.say(hello) && program.hear());
-  ASSERT_NE(program.message.as<Answer>(), nullptr);
-  EXPECT_EQ(program.message.as<Answer>()->reply, Reply::kVersion);
+  for (const std::uint32_t version : {kChannelVersion - 1, kChannelVersion + 1}) {
+    RawProgram program{node.socket};
+    auto hello = hello_of_this_release();
+    hello.version = version;
+    hello.flags = ~std::uint32_t{0};  // another version has other flags
+    ASSERT_TRUE(program.say(hello) && program.hear());
+    ASSERT_NE(program.message.as<Answer>(), nullptr);
+    EXPECT_EQ(program.message.as<Answer>()->reply, Reply::kVersion);
+    ASSERT_TRUE(program.hear() && program.message.as<Reason>() != nullptr);
+    EXPECT_STREQ(program.message.as<Reason>()->text,
+                 version < kChannelVersion ? kLibraryIsOlder : kNodeIsOlder);
+  }
 }
 
 TEST(Hostile, DescriptorsNobodyAskedForAreClosed) {

@@ -17,7 +17,7 @@
 namespace ringroad::host::test {
 namespace {
 
-// The struct of the first release.
+// The struct as the oldest programs were compiled with it.
 struct FirstOptions {
   const char* config_file;
   const char* socket;

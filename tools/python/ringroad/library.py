@@ -16,7 +16,7 @@ from ctypes import c_double, c_uint16, c_uint32, c_uint64, c_void_p
 from ringroad.errors import Unsupported
 
 NAME = "libringroad.so.0"
-RELEASE = "0.5.0"  # as in meson.build; pyproject.toml reads it
+RELEASE = "0.6.0"  # as in meson.build; pyproject.toml reads it
 Library = typing.Any  # a ctypes.CDLL whose functions have their types
 Buffer = typing.Any  # bytes, a bytearray, a memoryview, an array, a numpy array
 
