@@ -113,7 +113,7 @@ void Simplex::load(const Restored& restored) {
       }
     }
   }
-  // An earlier release may have begun one more run without a record.
+  // A stored log may lack the record of its latest run.
   const std::uint64_t unrecorded = restored.lost_until == Slot{} ? 1 : kRunsLostMax;
   begin_run(last_run + (unrecorded << kRunRandomBits));
   drop_finalized();

@@ -60,7 +60,7 @@ std::optional<PublicKey> Simplex::key_of(NodeId id) const {
 }
 
 // A node that joins trusts f+1 of its founders, with the f of their number. One of these is honest
-// only if they all still vote, and f has not grown. A node of an earlier release tells no founders.
+// only if they all still vote, and f has not grown.
 bool Simplex::has_outdated_founding(NodeId id) const {
   const auto at = peers_.find(id);
   if (at == peers_.end() || members().all().contains(id)) return false;

@@ -25,10 +25,6 @@ constexpr std::uint8_t kKnownFlags = kReject | kIsTransfer | kHasSnapshot;
 
 constexpr std::size_t kEntryTypes = static_cast<std::size_t>(EntryType::kConfChangeV2) + 1;
 
-constexpr std::size_t header_bytes_of(MessageVersion version) {
-  return version == MessageVersion::kFirst ? 88 : kMessageHeaderBytes;
-}
-
 // The fields of a header that a message lacks.
 struct Header {
   std::uint8_t version = 0;
@@ -61,7 +57,7 @@ void code_header(C& c, H& h, M& m) {
   }
   c.number(m.chunk_bytes);
   c.zeros(4);
-  if (h.version > static_cast<std::uint8_t>(MessageVersion::kFirst)) code_id(c, m.known_commit);
+  code_id(c, m.known_commit);
 }
 
 template <typename C, typename S>
@@ -127,24 +123,24 @@ std::string_view name_of(DecodeResult result) {
   return kNames[static_cast<std::size_t>(result)];
 }
 
-std::size_t encoded_bytes(const Message& m, MessageVersion version) {
-  return m.prefix.size() + header_bytes_of(version) + (m.snapshot.empty() ? 0 : kSnapshotBytes) +
+std::size_t encoded_bytes(const Message& m) {
+  return m.prefix.size() + kMessageHeaderBytes + (m.snapshot.empty() ? 0 : kSnapshotBytes) +
          stored_bytes(m.entries) + m.chunk_bytes;
 }
 
-std::size_t encode(const Message& m, std::span<std::byte> to, MessageVersion version) {
+std::size_t encode(const Message& m, std::span<std::byte> to) {
   RR_CHECK(m.chunk_bytes == 0 || m.chunk != nullptr);
-  Writer out(to.subspan(encode_head(m, to, version)));
+  Writer out(to.subspan(encode_head(m, to)));
   payload_pieces(m.entries, [&out](auto piece) { out.bytes(piece); });
   out.bytes({m.chunk, m.chunk_bytes});
   return to.size() - out.room();
 }
 
-std::size_t encode_head(const Message& m, std::span<std::byte> to, MessageVersion version) {
+std::size_t encode_head(const Message& m, std::span<std::byte> to) {
   const int flags = (m.reject ? kReject : 0) | (m.is_transfer ? kIsTransfer : 0) |
                     (m.snapshot.empty() ? 0 : kHasSnapshot);
-  const Header header{.version = static_cast<std::uint8_t>(version),
-                      .bytes = static_cast<std::uint16_t>(header_bytes_of(version)),
+  const Header header{.version = kMessageVersion,
+                      .bytes = kMessageHeaderBytes,
                       .flags = static_cast<std::uint8_t>(flags),
                       .entries = static_cast<std::uint32_t>(m.entries.size())};
   Writer out(to);
@@ -158,8 +154,7 @@ std::size_t encode_head(const Message& m, std::span<std::byte> to, MessageVersio
   return to.size() - out.room();
 }
 
-DecodeResult decode(std::span<const std::byte> bytes, std::vector<Entry>& entries, Message& m,
-                    MessageVersion version) {
+DecodeResult decode(std::span<const std::byte> bytes, std::vector<Entry>& entries, Message& m) {
   entries.clear();
   m = {};
   if (bytes.size() < kMessageHeaderBytesMin) return DecodeResult::kTooShort;
@@ -170,7 +165,7 @@ DecodeResult decode(std::span<const std::byte> bytes, std::vector<Entry>& entrie
   }
   // As far as it goes and its reader knows it; behind its end all fields read as 0.
   std::array<std::byte, kMessageHeaderBytes> known{};
-  std::copy_n(bytes.begin(), std::min<std::size_t>(header_bytes, header_bytes_of(version)),
+  std::copy_n(bytes.begin(), std::min<std::size_t>(header_bytes, kMessageHeaderBytes),
               known.begin());
   Reader reader(known);
   Header header;

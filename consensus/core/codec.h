@@ -23,7 +23,7 @@
 //   then chunk_bytes bytes of the snapshot
 //
 // So all but the payloads stands in front, and a sender can leave those where they lie: as a rule
-// side by side too, in few pieces. (No release has written another layout.)
+// side by side too, in few pieces.
 //
 // How it grows. The first byte is its sender's version, in every message; a reader of any version
 // reads those of all others:
@@ -35,13 +35,10 @@
 // - A flag or a type changes how the rest is read, so an unknown one is refused, which to a Raft is
 //   a message lost. A version that adds one sends it only to peers whose last message was of that
 //   version or a later one.
-// - A node can be set to the previous version, in writing and in reading. So a cluster can be taken
-//   back until all of it is upgraded.
 //
-// Version 1 has a header of 88 bytes, without known_commit; version 2 has what stands above.
 // `size_bytes` of a message never travels. Two fields share a place with another one: the `promise`
 // of a kHeartbeatResponse with chunk_offset, and the index of a kReadIndex, which says what a lease
-// may answer. Older versions ignore them and write 0, which promises and allows nothing.
+// may answer.
 //
 // It says nothing about whether a message makes sense: Raft::step() judges that.
 #pragma once
@@ -56,12 +53,7 @@
 
 namespace ringroad::raft {
 
-enum class MessageVersion : std::uint8_t {
-  kFirst = 1,
-  kKnownCommit = 2,
-  kCurrent = kKnownCommit,
-  kPrevious = kFirst,
-};
+inline constexpr std::uint8_t kMessageVersion = 2;
 // The header's size in the current version.
 inline constexpr std::size_t kMessageHeaderBytes = 96;
 // Every version has at least the fields up to `term`.
@@ -87,18 +79,15 @@ enum class DecodeResult : std::uint8_t {
 inline constexpr std::size_t kDecodeResults = 14;
 std::string_view name_of(DecodeResult result);
 
-std::size_t encoded_bytes(const Message& message,
-                          MessageVersion version = MessageVersion::kCurrent);
+std::size_t encoded_bytes(const Message& message);
 // Writes encoded_bytes() bytes, for which `to` has room (Invariant), and returns how many.
 // Invariant: a message with chunk_bytes has its chunk; the driver has filled it in.
-std::size_t encode(const Message& message, std::span<std::byte> to,
-                   MessageVersion version = MessageVersion::kCurrent);
+std::size_t encode(const Message& message, std::span<std::byte> to);
 
 // The same without copying payloads: writes the part before them to `to`, and returns its size.
 // `to` has room for encoded_bytes() without payloads and chunk. Behind it go payload_pieces() and
 // the chunk.
-std::size_t encode_head(const Message& message, std::span<std::byte> to,
-                        MessageVersion version = MessageVersion::kCurrent);
+std::size_t encode_head(const Message& message, std::span<std::byte> to);
 // Calls `take(piece)` for the payloads in order, those that lie side by side as one.
 template <typename Take>
 void payload_pieces(std::span<const Entry> entries, Take take) {
@@ -115,11 +104,9 @@ void payload_pieces(std::span<const Entry> entries, Take take) {
   if (!piece.empty()) take(piece);
 }
 
-// Reads it as a node of `version` does, whichever version wrote it. On kOk, `message` has the
-// fields that both versions know. Its entries stand in `entries`, payloads and chunk in `bytes`: it
+// On kOk, the entries of `message` stand in `entries`, and its payloads and chunk in `bytes`: it
 // lives as long as both stay as they are.
 [[nodiscard]] DecodeResult decode(std::span<const std::byte> bytes, std::vector<Entry>& entries,
-                                  Message& message,
-                                  MessageVersion version = MessageVersion::kCurrent);
+                                  Message& message);
 
 }  // namespace ringroad::raft

@@ -39,7 +39,6 @@ absl::StatusOr<ConfState> Raft::apply_conf_change(Index index, const ConfChange&
   for (const NodeId id : changed->added) {
     acked_round_[id.value] = 0;
     known_commit_[id.value] = Index{};
-    told_at_[id.value] = Nanos{};
     leased_until_[id.value] = Nanos{};
     heard_at_[id.value] = now_;
     transfers_[id.value] = {};
@@ -64,7 +63,6 @@ void Raft::on_configuration() {
       return;
     }
     hands_over_at_ = log_.committed();
-    told_at_.fill(Nanos{});
     broadcast_append();
     maybe_hand_over();
     return;

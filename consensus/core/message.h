@@ -131,7 +131,7 @@ struct Message {
   // The leader's clock when it sent the heartbeat. Only the leader reads it.
   Nanos sent_at;
   // kHeartbeatResponse: how long from now on its sender helps no other node to lead. 0 if it does
-  // not promise that, or is of an older version: then no lease may count on it.
+  // not promise that: then no lease may count on it.
   Nanos promise;
   // kStorageApplyResponse: the stored_bytes of what was applied; `context` has the payloads' alone.
   std::uint64_t size_bytes = 0;

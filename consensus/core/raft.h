@@ -321,8 +321,6 @@ class Raft {
   // This leader is no voter any more, and hands over once a quorum knows of this commit index.
   Index hands_over_at_;
   std::array<Index, kNodesMax + 1> known_commit_{};
-  // When each was first sent a heartbeat with that commit index.
-  std::array<Nanos, kNodesMax + 1> told_at_{};
   // No new change is proposed before this index is applied (thesis 4.1: one at a time).
   Index pending_conf_index_;
   std::uint64_t uncommitted_bytes_ = 0;

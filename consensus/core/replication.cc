@@ -151,9 +151,6 @@ void Raft::send_heartbeat(NodeId to) {
         .context = pending_reads_.empty() ? 0 : read_round_,
         .sent_at = now_});
   progress.note_sent_commit(commit);
-  if (hands_over_at_ != Index{} && commit >= hands_over_at_ && told_at_[to.value] == Nanos{}) {
-    told_at_[to.value] = now_;
-  }
 }
 
 // Thesis 3.5, figure 3.1 (AppendEntries, receiver). An append that ends below the commit index has
@@ -247,16 +244,9 @@ void Raft::on_append_response(const Message& m, Progress& progress) {
   if (m.from == transfer_to_ && progress.match == log_.last_index()) send_timeout_now(m.from);
 }
 
-// A node of the first version does not report its commit index. But it echoes when a heartbeat was
-// sent, and each one sent after `told_at_` carried `hands_over_at_`.
 void Raft::note_known_commit(const Message& m) {
   Index& known = known_commit_[m.from.value];
   if (m.known_commit <= log_.committed()) known = std::max(known, m.known_commit);
-  const Nanos told_at = told_at_[m.from.value];
-  if (m.type == MessageType::kHeartbeatResponse && hands_over_at_ != Index{} &&
-      told_at != Nanos{} && m.sent_at > told_at && m.sent_at <= now_) {
-    known = std::max(known, hands_over_at_);
-  }
 }
 
 // Thesis 3.5: a follower applies entries that the leader calls committed. If it lacks that index,

@@ -36,8 +36,7 @@ bool Raft::send_snapshot(NodeId to) {
   return true;
 }
 
-// As many as may be under way. One without bytes is sent once, too. The last one waits for the
-// answers to all others: nodes of the first releases refuse it before they have stored those.
+// As many as may be under way. One without bytes is sent once, too.
 void Raft::send_chunks(NodeId to) {
   Transfer& transfer = transfers_[to.value];
   const std::uint64_t size = transfer.snapshot.size_bytes;
@@ -49,7 +48,6 @@ void Raft::send_chunks(NodeId to) {
   do {
     const auto bytes = static_cast<std::uint32_t>(
         std::min<std::uint64_t>(size - transfer.sent, config_.snapshot_chunk_bytes_max));
-    if (transfer.sent + bytes == size && transfer.sent != transfer.offset) return;
     transfer.moved_at = now_;
     send({.type = MessageType::kSnapshot,
           .to = to,

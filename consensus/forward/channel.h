@@ -32,8 +32,7 @@ enum class Health : std::uint8_t {
   kReady,
 };
 
-// A member's history, as in machine::ClusterRecord. It is the payload of an offer. Releases before
-// 0.5.0 send none, and ignore it.
+// A member's history, as in machine::ClusterRecord. It is the payload of an offer.
 struct History {
   std::uint64_t id = 0;           // 0: not known
   std::uint64_t number_base = 0;  // higher after each restore

@@ -13,7 +13,7 @@ using host::RegistryOutcome;
 // the members.
 constexpr Nanos kOfferWait = milliseconds(20);
 // After so many timeouts, ready members of another history are accepted. So are those that stay
-// behind: a cluster that an earlier release has restored has no id to tell it by.
+// behind: a cluster whose members were all rolled back keeps its id.
 constexpr std::int64_t kTimeoutsUntilRestored = 10;
 constexpr std::int64_t kTimeoutsInQueue = 2;
 constexpr Nanos kNoConsensusLasts = seconds(1);

@@ -4,8 +4,7 @@
 // The sender queues such a message and sends it in pieces. The receiver reassembles one message for
 // each peer. If a piece is lost, so is the message, and consensus sends it again.
 //
-// Releases up to 0.4.0 cannot reassemble. So a node first sends a hello, and pieces only after the
-// reply. Nodes whose messages all fit their links exchange nothing.
+// The previous release says hello first, and sends pieces only after the reply.
 //
 // Pure: the caller reports the links and the time. All numbers are little-endian.
 #pragma once
@@ -36,44 +35,27 @@ static_assert(sizeof(PieceHeader) == 16);
 
 class MessageSplitter {
  public:
-  // A peer that has not replied to a hello for so long counts as an earlier release.
-  static constexpr Nanos kReplyTimeout = seconds(1);
-
-  enum class Reach : std::uint8_t {
-    kYes,
-    kNotKnown,  // a reply to a hello is due
-    kNo,
-  };
-
   // `first_number` is random. `send` gets no message above `own_bytes_max`.
   MessageSplitter(std::uint32_t own_bytes_max, std::uint32_t first_number, Send send);
 
-  // The link is up, and takes messages of `bytes_max`. With another `session` the peer may run
-  // another release.
+  // The link is up, and takes messages of `bytes_max`. Another `session` drops what was
+  // queued or received.
   void on_link_up(NodeId peer, std::uint32_t session, std::uint32_t bytes_max);
   void on_link_down(NodeId peer);
   // Of the link's latest session. Before the first one, this node's own limit.
   std::uint32_t link_bytes_max(NodeId peer) const { return at(peer).link_bytes_max; }
-
-  // Says hello, once a session, to those whose link has a lower limit than this node.
-  void greet(raft::NodeSet peers, Nanos now);
-  // Whether a message of this size gets to all of them, whole or in pieces. A peer whose link is
-  // down counts as it was.
-  Reach reach(raft::NodeSet peers, std::size_t bytes, Nanos now);
-  // Whether it is known to get to `quorum` of the voters. This node counts if it is one.
-  bool reaches_quorum(raft::NodeSet voters, std::size_t quorum, std::size_t bytes, Nanos now);
 
   // A message that must keep its order may bypass the queue only if this is false.
   bool has_queue(NodeId peer) const { return queued_.contains(peer); }
   bool has_room(NodeId peer) const { return at(peer).queue_bytes < queue_bytes_max_; }
   // A peer's queue takes no further message from this size on.
   void limit_queues(std::size_t bytes) { queue_bytes_max_ = bytes; }
-  // Queues a message of any size. False: it is dropped, since the queue is full, the link is down,
-  // or the message cannot reach the peer.
-  bool queue(NodeId peer, std::vector<std::byte> message, Nanos now);
+  // Queues a message of any size. False: it is dropped, since the queue is full or the link is
+  // down.
+  bool queue(NodeId peer, std::vector<std::byte> message);
   // Sends as much as the links take. Call it again after kSendRetry while has_unsent().
-  void flush(Nanos now);
-  bool has_unsent() const { return !(queued_ | hellos_ | welcomes_).empty(); }
+  void flush();
+  bool has_unsent() const { return !(queued_ | welcomes_).empty(); }
 
   static bool is_piece(Bytes message) {
     return message.size() >= 2 && message[0] == std::byte{0} &&
@@ -85,10 +67,8 @@ class MessageSplitter {
 
  private:
   struct Peer {
-    bool is_up = false, reassembles = false;
-    bool has_ignored_hello = false;  // for kReplyTimeout, while its link was up
+    bool is_up = false;
     std::uint32_t session = 0, link_bytes_max = 0;
-    Nanos first_hello_at = kNever, next_hello_at;
     std::deque<std::vector<std::byte>> queue;
     std::size_t queue_bytes = 0;
     PieceHeader sending;    // of the next piece of the queue's first message
@@ -98,8 +78,6 @@ class MessageSplitter {
 
   Peer& at(NodeId peer) { return peers_.at(peer.value - 1U); }
   const Peer& at(NodeId peer) const { return peers_.at(peer.value - 1U); }
-  void say_hello(NodeId to, Nanos now);
-  Reach reach_of(NodeId peer, std::size_t bytes, Nanos now);
   bool send_first(NodeId to);
   std::optional<std::vector<std::byte>> add_piece(Peer& peer, const PieceHeader& header,
                                                   Bytes bytes);
@@ -109,7 +87,7 @@ class MessageSplitter {
   std::uint32_t number_;
   const Send send_;
   std::array<Peer, kNodesMax> peers_;
-  raft::NodeSet queued_, hellos_, welcomes_;  // peers with something of that kind to send
+  raft::NodeSet queued_, welcomes_;  // peers with something of that kind to send
   std::uint64_t malformed_ = 0;
 };
 

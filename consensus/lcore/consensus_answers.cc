@@ -270,6 +270,7 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
   report.wants_room = counts.wants_room ? 1 : 0;
   report.is_drained = counts.is_drained ? 1 : 0;
   report.checks_streams = replica_->has_whole_streams() ? 0 : 1;
+  report.level = static_cast<std::uint8_t>(state.level.value);
   report.term = counts.term;
   report.commit = counts.commit_index;
   report.applied = counts.applied_index;

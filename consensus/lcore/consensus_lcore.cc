@@ -55,7 +55,7 @@ std::uint32_t ConsensusLcore::poll(Nanos) {
   std::uint32_t work = static_cast<std::uint32_t>(taken) + replica_->poll(now);
   work += resume_held();
   if (server_.has_unsent()) server_.flush(replica_->machine().applied().value);
-  if (splitter_.has_unsent()) splitter_.flush(now);
+  if (splitter_.has_unsent()) splitter_.flush();
   end_pass(work > 0);
   return work;
 }
@@ -88,7 +88,6 @@ void ConsensusLcore::publish(Nanos now) {
   server_.set_health(health_of(present));
   const machine::ClusterRecord& cluster = replica_->machine().state().cluster;
   server_.set_history({cluster.history, cluster.number_base});
-  splitter_.greet(other_members(), now);
   share_buffers();
 }
 
@@ -137,8 +136,8 @@ void ConsensusLcore::submit_allowed(const ProgramRequest& request, Share share, 
   if (header.consistency > static_cast<std::uint8_t>(Consistency::kStale)) {
     return answer_plainly(request, RegistryOutcome::kMalformed);
   }
-  if (const RegistryOutcome size = judge_size(request.body); size != RegistryOutcome::kDone) {
-    return answer_plainly(request, size);
+  if (request.body.size() + kMessageOverheadMax > message_bytes_max_) {
+    return answer_plainly(request, RegistryOutcome::kTooLarge);
   }
   wait_for_replica(request, now, [&](std::uint64_t client, Nanos deadline) {
     return replica_->submit(

@@ -175,7 +175,6 @@ class ConsensusLcore final : public RegistryLcore,
   void take_link_changes();
   raft::NodeSet other_members() const;
   // kDone, or why a request of this size is refused.
-  RegistryOutcome judge_size(std::span<const std::byte> request);
   bool has_spare_buffers(NodeId peer) const;
   void share_buffers();
   bool is_urgent(const raft::Message& message) const;
@@ -209,7 +208,6 @@ class ConsensusLcore final : public RegistryLcore,
   } log_done_;
   forward::Server server_;
   forward::MessageSplitter splitter_;
-  std::uint32_t link_bytes_min_;          // the lowest limit that any link has had
   raft::NodeSet forwarders_;              // all that it has sent to
   std::vector<std::byte> remote_answer_;  // between begin_answer() and finish_answer()
   std::unique_ptr<durable::PosixFileSystem> files_;

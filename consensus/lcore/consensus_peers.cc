@@ -39,36 +39,13 @@ void ConsensusLcore::take_link_changes() {
     } else {
       splitter_.on_link_up(peer, link.session, link.bytes_max);
     }
-    link_bytes_min_ = std::min(link_bytes_min_, splitter_.link_bytes_max(peer));
   }
-  if (!changed.empty()) splitter_.greet(other_members(), now_);
 }
 
 raft::NodeSet ConsensusLcore::other_members() const {
   const raft::NodeSet members =
       raft_ != nullptr ? raft_->raft().tracker().members() : byzantine_->core().members().all();
   return members - raft::NodeSet{config_.replica.raft.id};
-}
-
-// An entry that cannot reach a member would stop that member, and with enough of them all commits.
-RegistryOutcome ConsensusLcore::judge_size(std::span<const std::byte> request) {
-  using Reach = forward::MessageSplitter::Reach;
-  const std::size_t bytes = request.size() + kMessageOverheadMax;
-  if (bytes <= link_bytes_min_) return RegistryOutcome::kDone;
-  if (bytes > message_bytes_max_) return RegistryOutcome::kTooLarge;
-  if (request.size() < 2 || machine::is_query(static_cast<machine::Kind>(request[1]))) {
-    return RegistryOutcome::kDone;
-  }
-  const Reach reach = splitter_.reach(other_members(), bytes, now_);
-  if (reach != Reach::kYes && byzantine_ != nullptr) {
-    // A liar can state any limit, so a quorum is enough here.
-    const auto& members = byzantine_->core().members();
-    if (splitter_.reaches_quorum(members.voters, members.quorum(), bytes, now_)) {
-      return RegistryOutcome::kDone;
-    }
-  }
-  if (reach == Reach::kYes) return RegistryOutcome::kDone;
-  return reach == Reach::kNo ? RegistryOutcome::kTooLarge : RegistryOutcome::kBusy;
 }
 
 // Half of the outbound buffers are for the links to members, in equal parts. A dead peer holds its
@@ -127,19 +104,19 @@ void ConsensusLcore::send(const raft::Message& message) {
 }
 
 void ConsensusLcore::queue(NodeId to, std::vector<std::byte> message) {
-  if (splitter_.queue(to, std::move(message), now_)) return;
+  if (splitter_.queue(to, std::move(message))) return;
   ++not_sent_;
   refused_.insert(to);
 }
 
-// A message that can never reach the peer counts as lost, so that later ones get their turn.
+// A message that the queue refuses counts as lost, so that later ones get their turn.
 bool ConsensusLcore::send_bytes(NodeId to, std::span<const std::byte> message) {
   const std::size_t bytes_max = splitter_.link_bytes_max(to);
   if (message.size() <= bytes_max && !splitter_.has_queue(to))
     return send_parts(to, message, {}, true);
   if (!splitter_.has_room(to)) return false;
   message = with_entries_that_fit(message, bytes_max);
-  if (!splitter_.queue(to, {message.begin(), message.end()}, now_)) ++not_sent_;
+  if (!splitter_.queue(to, {message.begin(), message.end()})) ++not_sent_;
   return true;
 }
 

@@ -96,7 +96,6 @@ ConsensusLcore::ConsensusLcore(const LcoreConfig& config, Node& node, Loop& loop
                 [this](NodeId to, forward::Bytes head, forward::Bytes rest) {
                   return has_spare_buffers(to) && send_parts(to, head, rest, true);
                 }),
-      link_bytes_min_(message_bytes_max_),
       waiting_(config.replica.requests.requests_max) {
   free_places_.reserve(waiting_.size());
   for (std::size_t i = waiting_.size(); i > 0; --i) {

@@ -209,7 +209,7 @@ Share RegistryLcore::share_of(const ProgramRequest& request) {
   const std::uint8_t flags = request.header.flags;
   if (program.is_owner && (flags & host::kOfService) != 0) return Share::kServices;
   if (program.is_owner && (flags & host::kOfOperator) != 0) return Share::kOperators;
-  // The library sets this flag only for agents, also in earlier releases.
+  // The library sets this flag only for agents.
   return (flags & host::kGoesOn) != 0 ? Share::kAgents : Share::kPrograms;
 }
 
@@ -234,8 +234,7 @@ bool RegistryLcore::is_denied(const ProgramRequest& request) {
 
 void RegistryLcore::show_rights(const ProgramRequest& request) {
   (void)share_of(request);
-  const std::string text =
-      rights_text(programs_[request.from.owner].permit(), !request.body.empty());
+  const std::string text = rights_text(programs_[request.from.owner].permit());
   const std::size_t room = message_bytes_max_ - sizeof(host::RegistryReplyHeader);
   answer_plainly(request, RegistryOutcome::kDone,
                  std::as_bytes(std::span(text)).first(std::min(text.size(), room)));

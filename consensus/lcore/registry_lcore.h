@@ -31,10 +31,9 @@ class RegistryLcore : public Pollable {
   static constexpr std::size_t kBuffersPerPass = 64;    // of each io lcore
 
   // A program's label is its name. Unless it runs as root or the node's user, zeros follow up to
-  // this offset, and then "user:NAME". Members of earlier releases read only the name.
+  // this offset, and then "user:NAME".
   static constexpr std::size_t kLabelUserOffset = sizeof ProgramFacts::name, kUserBytesMax = 512;
   // The program's node puts the Scope into the top bits of a request's flags, whatever they were.
-  // Members of earlier releases ignore them.
   static constexpr int kScopeShift = 6;
   static Scope scope_in(std::uint8_t flags) { return static_cast<Scope>(flags >> kScopeShift); }
 

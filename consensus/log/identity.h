@@ -19,7 +19,7 @@ struct Identity {
   // Lets people tell folders that had the same name; no code compares it. format() gets it as an
   // argument.
   std::uint64_t incarnation = 0;
-  // Its records are those of consensus/byzantine. Releases without that mode refuse the folder.
+  // Its records are those of consensus/byzantine.
   bool is_byzantine = false;
   bool operator==(const Identity&) const = default;
 };

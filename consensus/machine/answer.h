@@ -56,8 +56,8 @@ struct Answer {
   // declare: the stream's last position; take: see Taken; seek: the follower's position
   // publish: the first new position, with `count` entries taken; kNoRoom: the stream's WhenFull
   // post: likewise; with `count` 0, the job's id or event's position that has the first one's key
-  // read stream, await work: the stream's id, 0 if there is none; await work: or below level 4.
-  //   Its `skip` is the level
+  // read stream, await work: the stream's id, 0 if there is none
+  // await work, list streams: `skip` is the level, which the previous release's library reads
   // kCompacted: the last revision or position that is gone; the registry's own revision, when a
   //   watch is to begin further ahead
   // kTooLarge: the bytes an answer needs

@@ -33,8 +33,8 @@ void begin_new_history(State& state, Bytes backup_id, raft::NodeSet members) {
   state.registry.absences() = {};
   // So a client learns of the restore before any of its writes takes effect.
   while (state.sessions.size() > 0) state.sessions.remove(state.sessions.last());
-  state.level = std::max(state.level, kLevelBounds);
-  state.streams.set_level(state.level);
+  // Part of what the previous release restores, so it must not change while that can take part.
+  state.raise_level(kLevelBounds);
   follow_smallest_member(state);
 }
 

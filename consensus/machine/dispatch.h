@@ -40,8 +40,8 @@ inline std::uint32_t attempts_allowed(const Stream& queue, const JobRecord& job)
 // For one worker, at one moment.
 class Dispatch {
  public:
-  Dispatch(const Stream& queue, LeaseId lease, Nanos now, Level level)
-      : rules_(queue.rules), lease_(lease), now_(now), excuses_(level >= kLevelResults) {
+  Dispatch(const Stream& queue, LeaseId lease, Nanos now, const Rules& rules)
+      : rules_(queue.rules), lease_(lease), now_(now), excuses_(rules.judges_workers) {
     has_workers_ = !queue.workers.empty();
     if (const auto own = queue.workers.find(lease); own != queue.workers.end()) own_ = own->second;
     has_healthy_peer_ = std::ranges::any_of(queue.workers, [&](const auto& other) {

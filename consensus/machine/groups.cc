@@ -59,7 +59,7 @@ bool drop_pending(Stream& stream, StreamTables& tables, StreamNews& news, Nanos 
 // ---- looking ----
 
 std::uint64_t GroupView::first_aside(std::uint64_t from) const {
-  if (tables_.level < kLevelResults || group_.rules.attempts_max == 0) return 0;
+  if (!tables_.rules.keeps_spent || group_.rules.attempts_max == 0) return 0;
   tables_.work.add(kLookupWork);
   return tables_.pending.first_from(aside_key(from));
 }
@@ -438,7 +438,7 @@ bool Group::reserve_spent(std::uint64_t position) {
 
 bool Group::deliver(const OfferItem& offer, std::int64_t& budget) {
   const std::uint64_t position = offer.position;
-  if (tables_.level >= kLevelResults && offer.is_spent && offer.attempt == 0)
+  if (tables_.rules.keeps_spent && offer.is_spent && offer.attempt == 0)
     return reserve_spent(position);
   if (tables_.work.is_bounded() && group_.rules.acks == Acks::kNone && !stream_.keep.is_queue &&
       !offer.is_spent && position > group_.delivered && !keeps(stream_, tables_, position)) {
@@ -499,7 +499,7 @@ bool Group::take_aside(std::uint64_t position) {
 }
 
 void Group::make_ready(std::uint64_t position, PendingRecord row) {
-  if (view_.is_spent(row.attempts) && !stream_.keep.is_queue && tables_.level < kLevelResults)
+  if (view_.is_spent(row.attempts) && !stream_.keep.is_queue && !tables_.rules.keeps_spent)
     return finish(position);
   row.due = {};
   add_pending(position, row);
@@ -554,8 +554,7 @@ void Group::settle_one(const Settlement& settlement) {
     return finish(position);
   if (!row) return;
   if (attempt != 0 && attempt != row->attempts) return add_pending(position, *row);
-  if (verdict == Verdict::kPassed && tables_.level >= kLevelResults &&
-      view_.is_spent(row->attempts))
+  if (verdict == Verdict::kPassed && tables_.rules.keeps_spent && view_.is_spent(row->attempts))
     return set_aside(position, *row);
   if (verdict == Verdict::kWorking || delay > Nanos{}) {
     row->due = delay > Nanos{} ? tables_.uptime(now_) + delay + kClockStep : due_of(row->attempts);

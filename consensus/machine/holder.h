@@ -1,7 +1,7 @@
 // Who holds a lease or a session: a program, and the node that it asked.
 //
-// The state has no field for it, and nodes of earlier releases apply the same log. So the node that
-// takes the request writes the holder into the time to live, as its part below a millisecond.
+// The state has no field for it. So the node that takes the request
+// writes the holder into the time to live, as its part below a millisecond.
 // Nobody asks for so short a time, and all nodes keep it.
 #pragma once
 
@@ -24,7 +24,7 @@ inline std::uint32_t number_of_program(std::string_view name) {
 }
 
 struct Holder {
-  NodeId node;                // kNoNode: not known; it was granted by an earlier release
+  NodeId node;                // kNoNode: not known, as in some stored leases
   std::uint32_t program = 0;  // its number; 0: not known
 
   constexpr bool operator==(const Holder&) const = default;

@@ -23,9 +23,10 @@
 // its `next` and `skip`, a group with an empty `deliver`, and `acknowledge` with the settlement at
 // the answer's count.
 //
-// `describe index` and `list offers` give the cluster's level as `skip`; release 0.4.0 gives 0. At
-// level 6, `list offers` takes a `position` to begin at. And a group without acknowledgements can
-// deliver a topic's entry that was deleted after its offer, since the reader has it already.
+// `describe index` and `list offers` give the cluster's level as `skip`, which the previous
+// release's library reads. From level 6 on, `list offers` takes a `position` to begin at. And a
+// group without acknowledgements can deliver a topic's entry that was deleted after its offer,
+// since the reader has it already.
 #pragma once
 
 #include "consensus/machine/job_items.h"

@@ -1,4 +1,4 @@
-// The rules of queues at levels 2 and 3. They must not change: logs of earlier releases are
+// The rules of queues at levels 2 and 3. They must not change: stored logs of those levels are
 // replayed by them, and so is a cluster that has members of those. Pure.
 #pragma once
 

@@ -12,6 +12,11 @@ State::State(const Limits& l) : limits(l) {
 }
 State::~State() = default;
 
+void State::raise_level(Level to) {
+  level = std::max(level, to);
+  streams.set_rules(rules_of(level));
+}
+
 void Machine::pass(Index index) {
   if (is_halted_) return;
   RR_CHECK(index == next(state_->applied));
@@ -133,8 +138,7 @@ Answer Machine::raise_level(const Request& request) {
     is_halted_ = true;
     return {.status = Status::kHalted};
   }
-  state_->level = std::max(state_->level, request.level);
-  state_->streams.set_level(state_->level);
+  state_->raise_level(request.level);
   return {.value = state_->level.value};
 }
 

@@ -8,12 +8,12 @@
 // is too malformed to be refused.
 //
 // Levels. A node may run an older program than the others. What programs understand is numbered:
-// every kind of command, and every rule about one, belongs to a level. The state has a level of its
-// own, and a command above it, or of a kind that the level does not have, is refused by every node,
-// however new. So a new kind is used only after a command raised the level, which a node proposes
-// when all members can follow. A node that can't is halted by it: it applies nothing from there on,
-// and catches up from where it was when it runs a newer program. Refusing is a matter of the bytes
-// and the state's level, never of what the program happens to know.
+// every kind of command, and every rule about one, belongs to a level (rules.h). The state has a
+// level of its own, and a command above it, or of a kind that the level does not have, is refused
+// by every node, however new. So a new kind is used only after a command raised the level, which a
+// node proposes when all members can follow. A node that can't is halted by it: it applies nothing
+// from there on, and catches up from where it was when it runs a newer program. Refusing is a
+// matter of the bytes and the state's level, never of what the program happens to know.
 //
 // The clock. The leader, and it alone, proposes kAdvanceClock from time to time: with its term, and
 // with the state's clock as it was when it had applied the first entry of its own term, plus its
@@ -66,6 +66,7 @@ class Machine {
   // The leader's latest reading.
   Nanos cluster_time() const { return state_->uptime(); }
   Level level() const { return state_->level; }
+  const Rules& rules() const { return state_->rules(); }
   // When these move there is something new for watchers and subscribers.
   Revision revision() const { return state_->registry.revision(); }
   LogPosition log_last() const { return state_->log.last(); }

@@ -173,14 +173,13 @@ Answer await_jobs(const State& state, const Request& request) {
       !state.streams.has_jobs_for(*queue, request.lease, state.clock, state.registry.leases())) {
     return {};
   }
-  return {.count = 1, .value = queue->is_scheduled ? queue->id.value : 0};
+  return {.count = 1, .value = queue->id.value};
 }
 
 // As read_stream().
 Result read_job(const State& state, const Request& request) {
   const Stream* const stream = state.streams.find(request.key);
   if (stream == nullptr) return {.answer = {.status = Status::kNotFound}};
-  if (state.level < kLevelJobs) return {.answer = {.status = Status::kUnsupported}};
   if (const auto position = state.streams.position_of_job(*stream, request.revision.value)) {
     return {.answer = {.count = 1, .value = stream->id.value}, .next = {position}};
   }
@@ -242,7 +241,6 @@ Answer list_streams(const State& state, const Request& request, AnswerWriter& ou
 }
 
 Result list_queues(const State& state, const Request& request, AnswerWriter& out) {
-  if (state.level < kLevelResults) return {.answer = {.status = Status::kUnsupported}};
   const Streams::Map& map = state.streams.map();
   for (auto at = map.lower_bound(request.key); at != map.end(); ++at) {
     const auto& [name, queue] = *at;
@@ -257,7 +255,6 @@ Result list_queues(const State& state, const Request& request, AnswerWriter& out
 
 // A queue with unindexed jobs may still have one whose id it does not find.
 Answer await_ends(const State& state, const Request& request, AnswerWriter& out) {
-  if (state.level < kLevelResults) return {.status = Status::kUnsupported};
   const Streams& streams = state.streams;
   const Stream* const queue = streams.find(request.key);
   const Stream* const results =

@@ -57,7 +57,7 @@ Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease
   }
   tables.work.add(kRowWork + queue.workers.size() / 8 +
                   (queue.is_inbox ? queue.held.size() / 8 : 0));
-  const Dispatch dispatch(queue, queue.is_inbox ? kNoLease : lease, now, tables.level);
+  const Dispatch dispatch(queue, queue.is_inbox ? kNoLease : lease, now, tables.rules);
   const auto fits = [&](const JobRecord& job) {
     return job.phase == Phase::kReady && dispatch.may_have(job);
   };
@@ -213,9 +213,9 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
 
 // Before the worker's failure is counted. Invariant: the job is ready.
 void Queue::end_attempt(JobRecord& job, LeaseId worker, bool may_excuse) {
-  if (tables_.level < kLevelResults) return;
+  if (!tables_.rules.keeps_spent) return;
   tables_.work.add(queue_.workers.size() / 64);
-  if (may_excuse && Dispatch(queue_, worker, now_, tables_.level).excuses(queue_, job))
+  if (may_excuse && Dispatch(queue_, worker, now_, tables_.rules).excuses(queue_, job))
     ++job.excused;
   job.is_spent = job.attempts >= attempts_allowed(queue_, job);
 }
@@ -234,7 +234,7 @@ JobRecord Queue::after_failure(JobRecord job, const Settlement& failure, LeaseId
   const std::uint8_t excused = job.excused;
   if (!is_postponed) end_attempt(job, worker, failure.delay != Nanos{});
   if (failure.delay == Nanos{}) return job;
-  const bool is_chosen = !backs_off && tables_.level >= kLevelResults;
+  const bool is_chosen = !backs_off && tables_.rules.judges_workers;
   count(worker, is_chosen ? Outcome::kRetry : failure_in(job.attempts));
   if (job.is_spent || (backs_off && job.excused != excused)) return job;
   job.phase = Phase::kUndated;
@@ -314,7 +314,7 @@ JobRecord Queue::release(std::uint64_t position, bool was_tried) {
   record.phase = Phase::kReady;
   record.attempts = queue_.held.extract(position).mapped().attempt - (was_tried ? 0 : 1);
   record.is_spent =
-      tables_.level >= kLevelResults && record.attempts >= attempts_allowed(queue_, record);
+      tables_.rules.keeps_spent && record.attempts >= attempts_allowed(queue_, record);
   return record;
 }
 
@@ -362,8 +362,8 @@ void Queue::advance_next() {
 
 // A job that fails again says little about its worker.
 Queue::Outcome Queue::failure_in(std::uint32_t attempt) const {
-  return attempt > 1 && tables_.level >= kLevelResults ? Outcome::kRepeatedFailure
-                                                       : Outcome::kFailure;
+  return attempt > 1 && tables_.rules.judges_workers ? Outcome::kRepeatedFailure
+                                                     : Outcome::kFailure;
 }
 
 void Queue::count(LeaseId worker, Outcome outcome) {

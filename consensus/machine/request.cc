@@ -327,9 +327,9 @@ bool cluster_body_makes_sense(const Request& r) {
     case Kind::kReport:
       return uses(kId | kValue, kLease | kEnd) &&
              are_settlements(r.value, items_max(kTakenMax),
-                             r.kind == Kind::kSettle ? Verdict::kWorking
-                             : level < kLevelResults ? Verdict::kDead
-                                                     : Verdict::kRejected);
+                             r.kind == Kind::kSettle          ? Verdict::kWorking
+                             : rules_of(level).judges_workers ? Verdict::kRejected
+                                                              : Verdict::kDead);
     case Kind::kSetQueue:
       return uses(kValue | kLimit, 0) && r.limit <= kAllRules && is_row<QueueRules>(r.value, 1);
     case Kind::kBury:

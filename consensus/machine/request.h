@@ -121,19 +121,10 @@
 
 #include "consensus/machine/bounds.h"
 #include "consensus/machine/ids.h"
+#include "consensus/machine/rules.h"
 #include "consensus/machine/status.h"
 
 namespace ringroad::machine {
-
-inline constexpr Level kLevelFirst{1};
-inline constexpr Level kLevelStreams{2};
-inline constexpr Level kLevelLosses{3};
-inline constexpr Level kLevelJobs{4};
-inline constexpr Level kLevelHistory{5};
-inline constexpr Level kLevelBounds{6};
-inline constexpr Level kLevelResults{7};
-// The highest that this program understands.
-inline constexpr Level kLevelKnown = kLevelResults;
 
 enum class Kind : std::uint8_t {
   kNone = 0,

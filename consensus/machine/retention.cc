@@ -20,8 +20,8 @@ constexpr Nanos kQueueSpanTime = seconds(1);
 // An empty inbox with the default settings is removed after this time.
 constexpr Nanos kUnusedInboxAge = seconds(60);
 
-bool has_fine_spans(const Stream& stream, Level level) {
-  return level >= kLevelLosses && !stream.keep.is_queue && !stream.keep.is_temporary &&
+bool has_fine_spans(const Stream& stream, const Rules& rules) {
+  return rules.has_fine_spans && !stream.keep.is_queue && !stream.keep.is_temporary &&
          !planted(Bug::kCoarseSpans);
 }
 
@@ -132,8 +132,9 @@ void join_closest_losses(Stream& stream) {
 
 }  // namespace
 
-void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, bool may_grow) {
-  const bool is_fine = has_fine_spans(stream, level);
+void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, const Rules& rules,
+                  bool may_grow) {
+  const bool is_fine = has_fine_spans(stream, rules);
   if (needs_span(stream, bytes, now, is_fine)) {
     if (stream.spans.size() >= (is_fine ? kSpansMax : kCoarseSpansMax) ||
         (!may_grow && has_no_free_span(stream) && has_spans_to_join(stream))) {
@@ -151,19 +152,19 @@ void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, b
 }
 
 // An entry that exceeds the limit takes the place of the oldest span.
-bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, Level level) {
-  return has_fine_spans(stream, level) && has_no_free_span(stream) &&
+bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, const Rules& rules) {
+  return has_fine_spans(stream, rules) && has_no_free_span(stream) &&
          stream.bytes + bytes <= stream.keep.bytes_max && needs_span(stream, bytes, now, true) &&
          !has_spans_to_join(stream);
 }
 
-bool make_room(Stream& stream, std::uint64_t bytes, Level level) {
+bool make_room(Stream& stream, std::uint64_t bytes, const Rules& rules) {
   while (!stream.spans.empty() && stream.bytes + bytes > stream.keep.bytes_max) {
     const bool may_drop = stream.keep.when_full == WhenFull::kDropOldest ||
                           (!stream.followers.empty() && !is_first_span_unread(stream));
     if (!may_drop) return false;
     const bool keeps_last = bytes == 0 && stream.spans.size() == 1;
-    if (has_fine_spans(stream, level) &&
+    if (has_fine_spans(stream, rules) &&
         cut_first_span(stream, stream.bytes + bytes - stream.keep.bytes_max, keeps_last)) {
       break;
     }
@@ -209,7 +210,7 @@ void remove_from_spans(Stream& queue, PositionRange range, std::uint64_t pieces_
 }
 
 // A stream with jobs in work needs each reading, since any lease may have ended.
-Nanos due_of(const Stream& stream, Level level) {
+Nanos due_of(const Stream& stream, const Rules& rules) {
   if (!stream.held.empty() || !stream.workers.empty() || stream.lacks_credit()) return Nanos{};
   if (stream.is_indexed())
     return stream.index.sweep_from != 0 ? Nanos{1} : first_expires_at(stream);
@@ -220,18 +221,10 @@ Nanos due_of(const Stream& stream, Level level) {
   }
   if (keep.age_max == Nanos{}) return kNever;
   if (stream.spans.empty()) return keep.is_temporary ? stream.used_at + keep.age_max : kNever;
-  const bool waits = level >= kLevelLosses && keep.when_full == WhenFull::kWait &&
+  const bool waits = rules.age_keeps_unread && keep.when_full == WhenFull::kWait &&
                      !keep.is_temporary && !stream.followers.empty() &&
                      is_first_span_unread(stream);
   return waits ? kNever : stream.spans.front().ended + keep.age_max;
-}
-
-bool has_spans_too_large_for(const Stream& stream, std::uint64_t bytes_max) {
-  const auto is_large = [&](const auto& span) {
-    return span.bytes > bytes_max / kSpansOfLimit * 2;
-  };
-  return has_fine_spans(stream, kLevelLosses) && bytes_max < stream.keep.bytes_max &&
-         std::ranges::any_of(stream.spans, is_large);
 }
 
 bool has_valid_spans(const Stream& stream, Nanos clock) {

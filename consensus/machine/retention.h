@@ -14,20 +14,19 @@ namespace ringroad::machine {
 
 // Counts a further entry. Without `may_grow`, it joins spans instead of taking more memory, unless
 // a topic would later drop too much at once.
-void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, bool may_grow);
+void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, const Rules& rules,
+                  bool may_grow);
 // Whether a topic's spans would take more memory for that entry even without `may_grow`.
-bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, Level level);
+bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, const Rules& rules);
 // Drops old entries, as far as it may, until `bytes` more fit. An empty stream takes any size.
-[[nodiscard]] bool make_room(Stream& stream, std::uint64_t bytes, Level level);
+[[nodiscard]] bool make_room(Stream& stream, std::uint64_t bytes, const Rules& rules);
 void drop_span(Stream& stream);
 // Of a topic. Returns how many entries it has dropped.
 std::uint64_t drop_before(Stream& stream, std::uint64_t position);
 // Of a scheduled queue. Each entry counts as the average of its span, or as its pieces.
 void remove_from_spans(Stream& queue, PositionRange range, std::uint64_t pieces_bytes);
 // When the stream next needs a reading of the clock.
-Nanos due_of(const Stream& stream, Level level);
-// Whether the rules of level 2 would drop much more than that limit asks for.
-bool has_spans_too_large_for(const Stream& stream, std::uint64_t bytes_max);
+Nanos due_of(const Stream& stream, const Rules& rules);
 bool has_valid_spans(const Stream& stream, Nanos clock);
 
 // Enters a range into `stream.lost`. Returns how many of its entries are new there, without jobs

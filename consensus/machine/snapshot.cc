@@ -42,7 +42,7 @@ template <typename Table, typename Previous, typename With>
 void with_row(Level level, std::uint8_t table, const typename Table::Key& key,
               const typename Table::Value& value, Previous previous, With with) {
   if constexpr (std::same_as<Table, EntryIndex>) {
-    if (level >= kLevelBounds) {
+    if (rules_of(level).packs_index) {
       BlockRow row{.table = table, .key = key, .entries = {}};
       for (const IndexedEntry& entry : value) {
         const std::uint64_t position = key.second * IndexedEntry::kBlock + entry.offset();

@@ -118,7 +118,7 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     if (h.log_first.value == 0 || h.log_first.value > h.applied.value + 1) return false;
     const Limits& l = h.limits;
     const auto most = [&h](std::uint64_t limit) {
-      return h.level >= kLevelBounds ? with_reserve(limit) : limit;
+      return rules_of(h.level).bounds_memory ? with_reserve(limit) : limit;
     };
     const std::array maximum = {
         most(l.leases_max), most(l.sessions_max),
@@ -129,8 +129,7 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     }
     header_ = h;
     state_ = std::make_unique<State>(h.limits);
-    state_->level = h.level;
-    state_->streams.set_level(h.level);
+    state_->raise_level(h.level);
     state_->applied = h.applied;
     state_->clock = h.clock;
     state_->cluster = h.cluster;
@@ -188,7 +187,7 @@ SnapshotReader::Taken SnapshotReader::take_row(Bytes& rest) {
   Taken taken = Taken::kBad;
   for_each_table(state_->streams.tables(), [&]<typename T>(std::uint8_t number, T& table) {
     if (number != wanted) return;
-    if (std::same_as<T, EntryIndex> && header_.level >= kLevelBounds) {
+    if (std::same_as<T, EntryIndex> && state_->rules().packs_index) {
       taken = take<BlockRow>(rest, [this](const BlockRow& row) { return load_block(row); });
       return;
     }

@@ -76,19 +76,19 @@ void code(C& c, H& h) {
   code_id(c, h.revision);
   code_id(c, h.compacted);
   code_id(c, h.log_first);
-  const std::size_t counts = SnapshotHeader::kCounts - (h.level < kLevelStreams ? 2
-                                                        : h.level < kLevelJobs  ? 1
-                                                                                : 0);
+  const Rules rules = rules_of(h.level);
+  const std::size_t counts =
+      SnapshotHeader::kCounts - (rules.has_streams ? 0 : 1) - (rules.has_entry_tables ? 0 : 1);
   for (auto& count : std::span(h.counts).first(counts)) c.number(count);
-  if (h.level >= kLevelHistory) code(c, h.cluster);
-  if (h.level < kLevelBounds) return;
+  if (rules.has_cluster_record) code(c, h.cluster);
+  if (!rules.bounds_memory) return;
   for (const NodeId id : h.cluster.described) {
     auto& bytes = h.cluster.members[id.value].state_bytes_max;
     c.number(bytes);
     if constexpr (C::kReads) c.require(bytes <= kUnlimited);
   }
   for (auto* turn : {&h.turns.workers, &h.turns.sweeps, &h.turns.tasks}) code_id(c, *turn);
-  if (h.level >= kLevelResults) code_times(c, h);
+  if (rules.counts_downtime) code_times(c, h);
 }
 
 template <typename C, Coded<LeaseItem> L>

@@ -28,9 +28,12 @@ struct State {
   Sessions sessions{limits, streams.tables().shares};
   ApplicationLog log;
 
+  // A lower level than the present one changes nothing.
+  void raise_level(Level to);
   // The time of leases and sessions (downtime.h).
   Nanos uptime() const { return streams.tables().uptime(clock); }
   // Of the whole state.
+  const Rules& rules() const { return streams.tables().rules; }
   const Shares& shares() const { return streams.tables().shares; }
   Work& work() const { return streams.tables().work; }
 };

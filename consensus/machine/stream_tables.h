@@ -135,7 +135,7 @@ class IdempotencyKeys : public StreamTable<NameInStream, IdempotencyRecord, Name
 struct StreamTables {
   StreamTables();
 
-  Level level = kLevelFirst;  // of the state
+  Rules rules;  // of the state's level
   Shares shares;
   mutable Work work;  // queries count, too
   DeletedRanges deleted;

@@ -90,12 +90,8 @@ void release_from(Stream& stream, std::uint64_t position) {
     from = from == 0 ? position : std::min(from, position);
 }
 
-bool waits_with_age(const Keep& keep) {
-  return keep.when_full == WhenFull::kWait && keep.age_max != Nanos{};
-}
-
-bool has_valid_jobs(const Stream& stream, Level level) {
-  if (stream.is_scheduled != (stream.keep.is_queue && level >= kLevelJobs) ||
+bool has_valid_jobs(const Stream& stream, const Rules& rules) {
+  if (stream.is_scheduled != (stream.keep.is_queue && rules.schedules_jobs) ||
       !(stream.is_scheduled ? stream.returned.empty() : stream.workers.empty())) {
     return false;
   }
@@ -154,27 +150,16 @@ const Stream* Streams::find_for(const Request& read) const {
   return find(pieces_name(stream->id, read.revision.value).bytes());
 }
 
-Level Streams::level_needed(const Request& command) const {
-  if (command.kind != Kind::kDeclare || command.has(kIfAbsent)) return command.version;
-  const Stream* const stream = find(command.key);
-  const bool drops =
-      stream != nullptr && has_spans_too_large_for(*stream, keep_in(command).bytes_max);
-  return drops ? kLevelLosses : command.version;
-}
-
 // ---- what follows from the map ----
 
-void Streams::set_level(Level level) {
-  const Level before = std::exchange(level_, level);
-  tables_.level = level;
-  if (level >= kLevelBounds) {
-    tables_.work.set_bounded(true);
-    tables_.shares.enable_reserves();
-  }
-  if (before >= kLevelJobs) return;
+void Streams::set_rules(const Rules& rules) {
+  const Rules before = std::exchange(tables_.rules, rules);
+  if (rules.bounds_work) tables_.work.set_bounded(true);
+  if (rules.bounds_memory) tables_.shares.enable_reserves();
+  if (before.schedules_jobs) return;
   absl::erase_if(
-      due_, [&](const auto& due) { return due_of(*find(due.second.bytes()), level) == kNever; });
-  if (level >= kLevelJobs) upgrade_queues();
+      due_, [&](const auto& due) { return due_of(*find(due.second.bytes()), rules) == kNever; });
+  if (rules.schedules_jobs) upgrade_queues();
 }
 
 // A member also needs 2 KiB for each file of 4 MiB.
@@ -233,21 +218,17 @@ void Streams::end_change(Map::Iterator at, std::uint64_t first_before, std::size
 }
 
 void Streams::enter(const Blob& name, const Stream& stream) {
-  if (const Nanos due = due_of(stream, level_); due != kNever) due_.insert({due, name});
+  if (const Nanos due = due_of(stream, rules()); due != kNever) due_.insert({due, name});
   few_copies_ += stream.keep.copies == 0 ? 0 : 1;
-  waiting_with_age_ += waits_with_age(stream.keep) ? 1 : 0;
   buckets_ += stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
-  queues_ += stream.keep.is_queue ? 1 : 0;
   lost_entries_ += stream.lost_entries;
 }
 
 void Streams::leave(const Blob& name, const Stream& stream) {
-  if (const Nanos due = due_of(stream, level_); due != kNever)
+  if (const Nanos due = due_of(stream, rules()); due != kNever)
     RR_CHECK(due_.erase({due, name}) == 1);
   few_copies_ -= stream.keep.copies == 0 ? 0 : 1;
-  waiting_with_age_ -= waits_with_age(stream.keep) ? 1 : 0;
   buckets_ -= stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
-  queues_ -= stream.keep.is_queue ? 1 : 0;
   lost_entries_ -= stream.lost_entries;
 }
 
@@ -325,15 +306,15 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
       stream.first == 0 || stream.last > kKeptBytesMax || stream.used_at < Nanos{} ||
       stream.used_at > clock || stream.open_jobs() > kQueueOpenJobsMax ||
       followers() + stream.followers.size() > tables_.shares.ceiling(kFollowersMax) ||
-      !has_valid_spans(stream, clock) || !has_valid_jobs(stream, level_) ||
+      !has_valid_spans(stream, clock) || !has_valid_jobs(stream, rules()) ||
       names_.contains(stream.id) || !has_valid_losses(stream) ||
-      (level_ < kLevelResults && stream.rules != QueueRules{})) {
+      (!rules().has_queue_settings && stream.rules != QueueRules{})) {
     return false;
   }
   for (const Stream::Span& span : stream.spans) stream.bytes += span.bytes;
   stream.is_inbox = is_inbox_name(text_in(name));
   if (stream.index.is_on) {
-    if (level_ < kLevelJobs || stream.index.backfill_end > stream.last + 1) return false;
+    if (!rules().has_entry_tables || stream.index.backfill_end > stream.last + 1) return false;
     stream.index.mirrored_subjects = Blob(bytes_in(bucket_subjects_of(text_in(name))));
   }
   const auto at = map_.insert(map_.end(), Blob(name), std::move(stream));
@@ -447,11 +428,11 @@ Streams::Map::Iterator Streams::find_or_make(Bytes name, const Keep& keep, Index
   Stream made;
   made.id = StreamId{index.value};
   made.keep = keep;
-  made.creator = level_ >= kLevelBounds ? program_ : 0;
+  made.creator = rules().bounds_memory ? program_ : 0;
   made.first = first;
   made.last = first - 1;
   made.next = keep.is_queue ? first : 1;
-  made.is_scheduled = keep.is_queue && level_ >= kLevelJobs;
+  made.is_scheduled = keep.is_queue && rules().schedules_jobs;
   made.is_inbox = is_inbox_name(text_in(name));
   at = map_.insert(at, Blob(name), std::move(made));
   names_[at->second.id] = at->first;
@@ -483,7 +464,7 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
   }
   const Blob name = at->first;
   const Answer answer = change(at, [&](Stream& stream) {
-    if (level_ >= kLevelLosses && stream.keep.bytes_max != keep.bytes_max) {
+    if (rules().has_fine_spans && stream.keep.bytes_max != keep.bytes_max) {
       count_pieces_anew(map_, stream, keep);
     }
     stream.keep = keep;
@@ -491,7 +472,7 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
     if (stream.is_indexed()) {
       Entries(stream, tables_, news_, now).begin_sweep();
     } else if (!stream.index.is_on) {
-      (void)make_room(stream, 0, level_);
+      (void)make_room(stream, 0, rules());
     }
     return Answer{.value = stream.last};
   });
@@ -545,7 +526,7 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
   const auto no_room = [](WhenFull what) {
     return Answer{.status = Status::kNoRoom, .value = static_cast<std::uint64_t>(what)};
   };
-  const bool has_ids = level_ >= kLevelJobs && has_job_ids(text_in(request.key));
+  const bool has_ids = rules().has_entry_tables && has_job_ids(text_in(request.key));
   Answer answer{.value = stream.last + 1};
   const auto stop = [&answer](const Answer& why) {
     answer.more = true;
@@ -557,7 +538,7 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
   };
   const bool ends_jobs = text_in(request.key).starts_with("d/");
   // The staged stream was its writer's, and would now count for this one.
-  if (pieces_bytes != 0 && level_ >= kLevelBounds && !stream.is_indexed() && !ends_jobs &&
+  if (pieces_bytes != 0 && rules().bounds_memory && !stream.is_indexed() && !ends_jobs &&
       is_full(StateTable::kStreams)) {
     return no_room(WhenFull::kRefuse);
   }
@@ -585,7 +566,7 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
       if (kept.status != Status::kOk)
         return stop(item.terms ? kept : no_room(stream.keep.when_full));
     } else if (const auto bytes = item.payload.size() + counted_bytes(pieces_bytes, stream.keep);
-               !ends_jobs && needs_more_spans(stream, bytes, now, level_) &&
+               !ends_jobs && needs_more_spans(stream, bytes, now, rules()) &&
                is_full(StateTable::kMemory)) {
       return stop(no_room(WhenFull::kRefuse));
     } else if (!append(stream, item.payload, pieces_bytes, now)) {
@@ -607,9 +588,9 @@ bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, 
   const std::uint64_t bytes =
       std::max(bytes_min, payload.size() + counted_bytes(pieces_bytes, stream.keep));
   const std::size_t spans = stream.spans.size();
-  if (!make_room(stream, bytes, level_)) return false;
+  if (!make_room(stream, bytes, rules())) return false;
   add_to_spans(
-      stream, bytes, now, level_,
+      stream, bytes, now, rules(),
       stream.spans.size() < spans || tables_.shares.admits(stream.id.value, StateTable::kMemory));
   stream.used_at = now;
   news_.appended.push_back({stream.id, stream.last, payload});

@@ -53,12 +53,9 @@ class Streams {
   Turns& turns() { return turns_; }
   // See memory.h.
   void discard_some();
-  // Of the state. It never falls.
-  void set_level(Level level);
-  // The lowest level at which the command drops nothing that it should keep.
-  Level level_needed(const Request& command) const;
-  // Below level 3, an age drops what the followers of such a topic have not read.
-  bool has_waiting_with_age() const { return waiting_with_age_ > 0; }
+  // Of the state's level, which never falls.
+  void set_rules(const Rules& rules);
+  const Rules& rules() const { return tables_.rules; }
 
   const Stream* find(Bytes name) const;
   // The one that `read stream` means.
@@ -67,8 +64,6 @@ class Streams {
   Map::ConstIterator find(StreamId id) const;
   // Whether some stream is not kept by all members.
   bool has_few_copies() const { return few_copies_ > 0; }
-  // Below level 4, their retries have no backoff.
-  bool has_queues() const { return queues_ > 0; }
   // Whether a worker would get a job now. kNoLease: one that asks by `take`.
   bool has_jobs_for(const Stream& stream, LeaseId lease, Nanos now, const Leases& leases) const;
   PositionRange kept_from(const Stream& stream, std::uint64_t position) const {
@@ -97,9 +92,9 @@ class Streams {
   // The program that the next command is from, as its stamp (shares.h).
   void set_program(std::uint32_t stamp) { program_ = stamp; }
   std::vector<StreamNews::KeyWrite> take_key_writes() { return std::exchange(news_.keys, {}); }
-  // The key's old entry may have gone earlier in this command. Below level 6 it has none.
+  // The key's old entry may have gone earlier in this command.
   void cancel_key_writes(std::string_view key) {
-    if (level_ < kLevelBounds) return;
+    if (!rules().merges_key_writes) return;
     tables_.work.add(news_.keys.size() / 8);
     std::erase_if(news_.keys, [key](const auto& write) { return write.key == key; });
   }
@@ -219,12 +214,11 @@ class Streams {
 
   Map map_;
   StreamTables tables_;
-  Level level_ = kLevelFirst;
   Turns turns_{};
   // These follow from the map.
   absl::btree_set<std::pair<Nanos, Blob>, DueLess> due_;  // when a stream needs the clock
   std::uint64_t few_copies_ = 0;
-  std::uint64_t lost_entries_ = 0, waiting_with_age_ = 0, queues_ = 0, buckets_ = 0;
+  std::uint64_t lost_entries_ = 0, buckets_ = 0;
   absl::btree_map<StreamId, Blob> names_;  // without pieces
   absl::btree_set<StreamId> removed_;      // streams that are gone, and still have rows
   StreamNews news_;

@@ -76,7 +76,7 @@ void Streams::check_stream(const Blob& name, Nanos now, const Leases& leases) {
     });
     return;
   }
-  if (old.keep.is_temporary && due_of(old, level_) < tables_.resumed_at + old.keep.age_max) {
+  if (old.keep.is_temporary && due_of(old, rules()) < tables_.resumed_at + old.keep.age_max) {
     // Its owner could not use it during the outage, so its age starts again.
     change(at, [&](Stream& stream) {
       stream.used_at = std::max(stream.used_at, tables_.resumed_at);
@@ -90,7 +90,7 @@ void Streams::check_stream(const Blob& name, Nanos now, const Leases& leases) {
     return;
   }
   change(at, [&](Stream& stream) {
-    while (!stream.keep.is_queue && !stream.spans.empty() && due_of(stream, level_) <= now) {
+    while (!stream.keep.is_queue && !stream.spans.empty() && due_of(stream, rules()) <= now) {
       drop_span(stream);
     }
     return Answer{};

@@ -173,7 +173,7 @@ bool Streams::may_declare(const Stream& stream, const GroupRecord* known,
     if (&at->second != known) filter_bytes += at->second.filter.size();
   });
   tables_.work.add(groups / 2);
-  if ((level_ >= kLevelBounds && filter_bytes > kStreamFilterBytesMax) ||
+  if ((rules().bounds_work && filter_bytes > kStreamFilterBytesMax) ||
       !tables_.shares.admits(stream.id.value, StateTable::kConsumerBytes)) {
     return false;
   }
@@ -290,8 +290,7 @@ bool Streams::accept_row(const PendingRecords::Key& key, const PendingRecord& ro
   if (stream == nullptr) return true;
   const auto [id, position] = key.second;
   const auto found = tables_.groups.with_id(id);
-  const bool may_be_left =
-      level_ >= kLevelBounds && position != 0 && row.due >= Nanos{};  // to a task
+  const bool may_be_left = rules().bounds_work && position != 0 && row.due >= Nanos{};  // to a task
   if (found == tables_.groups.map().end()) return may_be_left;
   if (found->first.first != key.first) return false;
   GroupRecord& group = tables_.groups.map().change(found);

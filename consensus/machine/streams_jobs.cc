@@ -112,7 +112,7 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
         !queue.cancel(job.position, pieces_bytes)) {
       return false;
     }
-    if (level_ >= kLevelResults) tables_.keys.forget_job({id, job.position});
+    if (rules().cancel_frees_key) tables_.keys.forget_job({id, job.position});
     return true;
   };
   tables_.work.ensure(kBatchWork);
@@ -141,7 +141,7 @@ void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
   };
   // A healthy worker that is busy with calls claims nothing, and must still count as a peer.
   const bool keeps_healthy =
-      level_ >= kLevelResults &&
+      rules().judges_workers &&
       (std::ranges::any_of(queue.workers,
                            [now](const auto& worker) { return !is_stale(worker.second, now); }) ||
        has_jobs());
@@ -197,7 +197,7 @@ bool Streams::accept_row(const EntryKey& last, std::uint64_t first) {
   if (stream == nullptr) return true;
   stream->deleted_entries += last.second + 1 - first;
   const bool are_letters =
-      level_ >= kLevelResults && text_in(names_.at(stream->id).bytes()).starts_with("d/");
+      rules().deletes_dead_letters && text_in(names_.at(stream->id).bytes()).starts_with("d/");
   return (stream->is_scheduled || stream->is_indexed() || are_letters) && stream->first < first &&
          first <= last.second && last.second <= stream->last &&
          (stream->next < first || stream->next > last.second) &&
@@ -209,12 +209,12 @@ bool Streams::accept_row(const EntryKey& job, const JobRecord& record) {
   const bool is_undated = record.phase == JobRecord::Phase::kUndated;
   if (!is_on_clock(record.due) || (is_undated && record.due > kKeptTimeMax)) return false;
   if ((record.is_spent && record.phase != JobRecord::Phase::kReady) ||
-      (level_ < kLevelResults && (record.is_spent || record.excused != 0))) {
+      (!rules().keeps_spent && (record.is_spent || record.excused != 0))) {
     return false;
   }
   const Stream* const queue = owner_of_row(job.first);
   return queue == nullptr ||
-         (queue->is_scheduled && (job.second != queue->next || level_ >= kLevelBounds) &&
+         (queue->is_scheduled && (job.second != queue->next || rules().bounds_work) &&
           job.second <= queue->last && kept_from(*queue, job.second).first == job.second &&
           queue->held.contains(job.second) == (record.phase == JobRecord::Phase::kHeld));
 }

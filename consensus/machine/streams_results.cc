@@ -50,7 +50,7 @@ Answer Streams::set_queue(Map::Iterator at, const Request& request, Nanos now) {
 
 // Their stream follows the queue's settings, and goes with the queue.
 Streams::Map::Iterator Streams::results_of(Bytes queue_name, Index index, Nanos now) {
-  if (level_ < kLevelResults || !text_in(queue_name).starts_with("q/")) return map_.end();
+  if (!rules().keeps_results || !text_in(queue_name).starts_with("q/")) return map_.end();
   const std::string name = with_prefix(kEndedPrefix, queue_name);
   const Stream* const queue = find(queue_name);
   auto at = map_.find(bytes_in(name));
@@ -75,7 +75,7 @@ Streams::Map::Iterator Streams::results_of(Bytes queue_name, Index index, Nanos 
 void Streams::deliver_results(Bytes queue, std::span<const Settlement> ends, Bytes staged,
                               Index index, Nanos now) {
   for (const Settlement& job : ends) {
-    if (level_ < kLevelResults || text_in(job.results) != kNoSubmitter)
+    if (!rules().keeps_results || text_in(job.results) != kNoSubmitter)
       append_result(job, staged, now);
   }
   const auto results = ends.empty() ? map_.end() : results_of(queue, index, now);
@@ -94,7 +94,7 @@ void Streams::deliver_results(Bytes queue, std::span<const Settlement> ends, Byt
     });
     if (pieces_bytes != 0) take_over(pieces, name.bytes());
   }
-  if (staged.empty() || level_ < kLevelResults) return;
+  if (staged.empty() || !rules().keeps_results) return;
   for (const Bytes unused : {staged, bytes_in(second)}) {
     if (const auto at = map_.find(unused); at != map_.end()) remove(at);
   }

@@ -114,7 +114,7 @@ bool Streams::continue_task(const Tasks::Key& key, Task& task, Nanos now) {
 bool Streams::accept_row(const Tasks::Key& key, const Task& task) {
   const TaskKind kind = key.second.kind;
   const bool is_window = task.time <= kKeptTimeMax && task.first <= std::uint64_t{kClockMax.count};
-  return level_ >= kLevelBounds && key.second.number != kEndOfStream && task.time >= Nanos{} &&
+  return rules().bounds_work && key.second.number != kEndOfStream && task.time >= Nanos{} &&
          (kind != TaskKind::kShortenWindow || is_window) &&
          (kind != TaskKind::kImport || (task.end <= kKeptBytesMax / 2 && key.second.number == 0));
 }

@@ -2,7 +2,7 @@
 // compare two stamps. consensus/README.md, "Histories", gives the reasons.
 //
 // A stamped message is the stamp followed by a message of Raft or of streams, or by a Report.
-// Releases before 0.5.0 cannot decode it, so it never changes their data. Little-endian:
+// Little-endian:
 //
 //    0  0 and 4, 2                      16  origin, 8
 //    2  is_named, has_pending_change,   24  index, 8

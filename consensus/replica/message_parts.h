@@ -1,5 +1,5 @@
-// Cuts a message into smaller ones of the same protocol, for a link with a low limit. All releases
-// understand the results. An entry is never cut, so a result with one entry can still be too large:
+// Cuts a message into smaller ones of the same protocol, for a link with a low limit. An
+// entry is never cut, so a result with one entry can still be too large:
 // that takes a MessageSplitter (consensus/forward/message_splitter.h). Pure.
 #pragma once
 

@@ -121,7 +121,7 @@ class Asker {
     if (kind == machine::kEndedPrefix) return may_read_result(request, name);
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
     if (request.kind == Kind::kAwaitEnds && may(Right::kCall, name)) return true;
-    // The ids of earlier releases can be guessed.
+    // Stored jobs may have lower ids, which can be guessed.
     const bool names_job = request.revision.value >= agent::kJobIdsFirst &&
                            (request.kind == Kind::kReadJob || request.kind == Kind::kListJobs ||
                             request.kind == Kind::kCancel);
@@ -271,11 +271,10 @@ void redact(host::LogRow& row) {
   std::strncpy(row.what, "hidden by /rights", sizeof row.what);  // also clears the rest
 }
 
-std::string rights_text(const Permit* permit, bool lists_all) {
+std::string rights_text(const Permit* permit) {
   if (permit == nullptr) return "all\n";
   std::string text;
   for (const Right right : {Right::kCall, Right::kPublish, Right::kServe, Right::kFollow}) {
-    if (right == Right::kServe && !lists_all) break;
     for (std::size_t i = 0; i < permit->rights->rules.size(); ++i) {
       if ((permit->grant >> i & 1) == 0) continue;
       for (const std::string& pattern : permit->rights->rules[i].patterns(right)) {

@@ -56,8 +56,7 @@ std::size_t redact(const Permit& permit, host::RegistryVerb verb, std::span<std:
 // stream of results, which is protected only by its secret name.
 void redact(host::LogRow& row);
 
-// The reply to host::RegistryVerb::kRights, by which the library can name a denial at once. Those
-// of earlier releases understand only "call" and "publish".
-std::string rights_text(const Permit* permit, bool lists_all);
+// The reply to host::RegistryVerb::kRights, by which the library can name a denial at once.
+std::string rights_text(const Permit* permit);
 
 }  // namespace ringroad::consensus

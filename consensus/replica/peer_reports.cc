@@ -30,13 +30,7 @@ void PeerReports::on_other_history(NodeId peer, Nanos now) {
   peers_.at(peer.value).other_history_until = now + kValidFor;
 }
 
-void PeerReports::on_earlier_release(NodeId peer, Nanos now) {
-  peers_.at(peer.value).earlier_release_until = now + kValidFor;
-}
-
-void PeerReports::on_same_history(NodeId peer) {
-  peers_.at(peer.value).other_history_until = peers_.at(peer.value).earlier_release_until = {};
-}
+void PeerReports::on_same_history(NodeId peer) { peers_.at(peer.value).other_history_until = {}; }
 
 void PeerReports::keep_members(raft::NodeSet members) {
   same_ = same_ & members;
@@ -64,13 +58,11 @@ raft::NodeSet PeerReports::lasting_leaders(Nanos now) const {
 }
 
 void PeerReports::fill_in(ConsensusCounts::Agreement& agreement, Nanos now) const {
-  raft::NodeSet other_history, earlier_release;
+  raft::NodeSet other_history;
   for (const NodeId id : kEveryNode) {
     if (now < peers_.at(id.value).other_history_until) other_history.insert(id);
-    if (now < peers_.at(id.value).earlier_release_until) earlier_release.insert(id);
   }
   agreement.of_other_history = other_history.bits();
-  agreement.of_earlier_release = earlier_release.bits();
   agreement.state_differs_from = different_.bits();
   agreement.state_equals = same_.bits();
   agreement.digests_compared = digests_compared_;

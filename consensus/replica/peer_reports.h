@@ -26,7 +26,6 @@ class PeerReports {
   // This node's own report goes here too.
   void on_report(NodeId node, const Report& report, Nanos now);
   void on_other_history(NodeId peer, Nanos now);
-  void on_earlier_release(NodeId peer, Nanos now);
   // The peer has sent a stamp that fits this node's.
   void on_same_history(NodeId peer);
   // Forgets the digests of all other nodes.
@@ -39,7 +38,7 @@ class PeerReports {
   struct Peer {
     Report report;
     Nanos leads_since, reported_at;
-    Nanos other_history_until, earlier_release_until;
+    Nanos other_history_until;
   };
 
   void compare_digests(NodeId peer);

@@ -60,21 +60,15 @@ HistoryStamp RaftReplica::stamp_for(NodeId peer) const {
           .latest_change = record.latest_change};
 }
 
-// Before that, the peer may run a release that cannot read a stamp.
-bool RaftReplica::stamps_for(NodeId peer) const {
-  return cluster().history != 0 || cluster().origin != 0 || stamping_.contains(peer) ||
-         proposed_history() != 0;
-}
-
 void RaftReplica::send_stamped(raft::Message message) {
   const HistoryStamp::Bytes stamp = encode(stamp_for(message.to));
-  if (stamps_for(message.to)) message.prefix = stamp;
+  message.prefix = stamp;
   outbox_.send(message);
 }
 
 void RaftReplica::send_to_keeper(NodeId peer, const stream::PeerMessage& message) {
   std::vector<std::byte> bytes;
-  if (stamps_for(peer) && !message.is_greeting()) {
+  if (!message.is_greeting()) {
     const HistoryStamp::Bytes stamp = encode(stamp_for(peer));
     bytes.assign(stamp.begin(), stamp.end());
   }
@@ -107,7 +101,7 @@ bool RaftReplica::accept_stamp(NodeId from, const Stamped& message) {
   return !peer.is_report && !is_stopped();
 }
 
-// `stamp` is empty for a message that had none.
+// `stamp` is empty for a message that had none: the previous release sends none without a history.
 bool RaftReplica::accept_sender(NodeId from, const std::optional<HistoryStamp>& stamp,
                                 raft::Message& message) {
   if (durable::planted(durable::Bug::kOtherHistoryAccepted)) return true;
@@ -202,7 +196,7 @@ void RaftReplica::check_newer_members() {
 // After a restore, the name has to come before any command that hands out a number.
 void RaftReplica::maybe_name_history() {
   if (cluster().history != 0 || raft_->role() != raft::Role::kLeader ||
-      machine_->level() < machine::kLevelHistory || named_in_ == raft_->term() ||
+      !machine_->rules().has_cluster_record || named_in_ == raft_->term() ||
       proposed_history() != 0) {
     return;
   }
@@ -216,7 +210,7 @@ void RaftReplica::maybe_describe_self() {
   const machine::ClusterRecord& record = cluster();
   const machine::MemberFacts facts{
       .zone = config_.zone,
-      .state_bytes_max = machine_->level() < machine::kLevelBounds ? 0 : config_.state_bytes_max};
+      .state_bytes_max = machine_->rules().bounds_memory ? config_.state_bytes_max : 0};
   const bool is_current =
       record.described.contains(self()) && record.members.at(self().value) == facts;
   if (is_current || record.history == 0 || now_ < describe_at_ || !all_members().contains(self()) ||
@@ -251,10 +245,8 @@ void RaftReplica::send_reports() {
       continue;
     }
     const bool is_regular = all_members().contains(peer) || stamping_.contains(peer);
-    if (!stamps_for(peer) || (reported_to_.contains(peer) && !(is_due && is_regular))) continue;
+    if (reported_to_.contains(peer) && !(is_due && is_regular)) continue;
     if (outbox_.send_bytes(peer, encode(stamp_for(peer), report))) reported_to_.insert(peer);
-    // An earlier release answers only a greeting.
-    if (!stamping_.contains(peer) && is_regular) send_to_keeper(peer, {});
   }
 }
 

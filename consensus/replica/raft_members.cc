@@ -12,7 +12,6 @@
 // A node that should not lead tells so, and as a leader it hands over to one that minds less.
 #include <algorithm>
 
-#include "consensus/core/planted.h"
 #include "consensus/replica/raft_replica.h"
 
 namespace ringroad::consensus {
@@ -25,23 +24,13 @@ constexpr std::int64_t kElectionsUntilLook = 4;
 constexpr std::int64_t kHeartbeatsUntilSilent = 4;
 // For so long a change that would lose the quorum waits for voters to answer again.
 constexpr Nanos kQuorumPatience = seconds(1);
-// Nodes of an earlier release do not tell that they are drained. A leader that gives way again
-// within the second time waits twice as long as before.
-constexpr Nanos kGiveWayPauseMax = seconds(2);
-constexpr Nanos kGiveWayCalm = seconds(30);
 }  // namespace
 
 // ---- leadership ----
 
 void RaftReplica::maybe_give_way() {
   raft_->set_reluctance(reluctance());
-  const bool is_planted = raft::planted(raft::Bug::kReluctanceIgnored);
-  const Nanos pause = is_planted ? config_.raft.election_timeout : give_way_pause_;
-  if (now_ - gave_way_at_ < pause || !raft_->maybe_give_way()) return;
-  const bool is_again = now_ - gave_way_at_ < kGiveWayCalm;
-  give_way_pause_ =
-      is_again ? std::min(give_way_pause_ * 2, std::max(kGiveWayPauseMax, timeout())) : timeout();
-  gave_way_at_ = now_;
+  if (now_ - gave_way_at_ >= timeout() && raft_->maybe_give_way()) gave_way_at_ = now_;
 }
 
 // ---- changes of members ----
@@ -111,7 +100,7 @@ bool RaftReplica::keeps_quorum(WaitingChange& first) {
 }
 
 // As keeps_quorum(), but it never ends the change. Each look asks the members again.
-bool RaftReplica::keeps_streams(WaitingChange& first) {
+bool RaftReplica::keeps_copies(WaitingChange& first) {
   const machine::Streams& streams = machine_->state().streams;
   const NodeId self = config_.raft.id, node = first.change.node;
   const bool removes = first.change.type == raft::ConfChangeType::kRemoveNode;
@@ -129,19 +118,12 @@ bool RaftReplica::keeps_streams(WaitingChange& first) {
                                      .last = all_members().bits(),
                                      .token = survey.index().value,
                                      .since_ns = keeper_.placement().zones_digest()};
-  stream::Survey::Members members{.linked = linked_members() | raft::NodeSet{self}};
-  for (const NodeId id : all_members()) {
-    const machine::Level level = levels_.at(id.value);
-    if (level != machine::Level{} && std::max(level, machine_->level()) < machine::kLevelLosses) {
-      members.of_earlier_release.insert(id);
-    }
-  }
-  first.of_streams = removes ? survey.on_removal(node, members, streams, keeper_.placement())
-                             : survey.on_promotion(node, members, streams);
+  const raft::NodeSet linked = linked_members() | raft::NodeSet{self};
+  first.of_streams = removes ? survey.on_removal(node, linked, streams, keeper_.placement())
+                             : survey.on_promotion(node, streams);
   if (first.of_streams.is == stream::Finding::Is::kRefused) return false;
-  const raft::NodeSet asked = removes ? members.linked - raft::NodeSet{node} : raft::NodeSet{node};
-  for (const NodeId id : asked - members.of_earlier_release - raft::NodeSet{self})
-    keeper_host_.send(id, question);
+  const raft::NodeSet asked = removes ? linked - raft::NodeSet{node} : raft::NodeSet{node};
+  for (const NodeId id : asked - raft::NodeSet{self}) keeper_host_.send(id, question);
   if (asked.contains(self)) survey.on_report(self, report_on(question));
   if (first.of_streams.is == stream::Finding::Is::kSafe) return true;
   first.next_look_at = now_ + config_.raft.heartbeat_interval * 2;
@@ -192,7 +174,7 @@ std::uint32_t RaftReplica::make_change(WaitingChange& first) {
   if (raft_->role() == raft::Role::kLeader && raft_->has_pending_change()) return 1;
   const bool checks = !change.may_lose_quorum && !durable::planted(durable::Bug::kQuorumNotChecked);
   if (checks && !has_enough_memory(first)) return 1;
-  const bool is_safe = !checks || keeps_streams(first);
+  const bool is_safe = !checks || keeps_copies(first);
   if (checks && !keeps_quorum(first)) return 1;
   first.loses_quorum_since.reset();
   if (first.of_streams.is == stream::Finding::Is::kRefused) end_change(0, why_not_changed(0));
@@ -222,10 +204,7 @@ void RaftReplica::on_change_read(const raft::ReadState& read) {
   first.read.reset();
   if (read.index == Index{}) return;
   first.look_at = read.index;
-  // A committed entry has storers. A leader of an earlier release names none: then links decide.
-  const bool is_untold =
-      read.storers.empty() && first.probe.index != Index{} && read.index >= first.probe.index;
-  first.storers = is_untold ? raft_->tracker().configuration().members() : read.storers;
+  first.storers = read.storers;
 }
 
 RegistryOutcome RaftReplica::why_not_changed(std::size_t place) const {

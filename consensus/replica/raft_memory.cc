@@ -172,7 +172,6 @@ void RaftReplica::slow_writers(bool is_slowed) {
   slowed_until_ = is_slowed ? now_ + timeout() * kSlowedFor : Nanos{};
   tell_slowed_at_ = now_ + config_.raft.heartbeat_interval;
   for (const NodeId id : linked_members()) {
-    if (std::max(machine_->level(), levels_.at(id.value)) < machine::kLevelBounds) continue;
     send_to_keeper(id, {.type = PeerMessage::Type::kSlowDown, .first = is_slowed ? 1U : 0U});
   }
 }
@@ -235,8 +234,8 @@ bool RaftReplica::is_outdated_for(const raft::Message& chunk) const {
              std::max(machine::state_bytes_needed(machine_->state()), machine::kStateBytesMin);
 }
 
-// Stops the replica if so. An existing member takes any snapshot, since a release without a budget
-// may have left more data than fits. The cluster then refuses further data.
+// Stops the replica if so. An existing member takes any snapshot, since stored data may be more
+// than its budget holds. The cluster then refuses further data.
 bool RaftReplica::is_too_large_to_join(const raft::Snapshot& snapshot) {
   const machine::State* const state = arrival_.reader->partial();
   const bool is_new = raft_->log().last_index() == Index{};

@@ -2,8 +2,8 @@
 // follower answers them at once, because it may need longer than a lease to reach those entries.
 //
 // A confirmation is the result of a committed entry, which is the same on all nodes. It names the
-// request as the entry's envelope does, so it cannot answer a later renewal. Without one, as under
-// a leader of an earlier release, the follower answers when it applies the entry.
+// request as the entry's envelope does, so it cannot answer a later renewal. Without one, the
+// follower answers when it applies the entry.
 #include <algorithm>
 
 #include "consensus/replica/raft_replica.h"
@@ -54,9 +54,7 @@ void RaftReplica::note_renewal(const raft::Entry& entry, const machine::Answer& 
 
 void RaftReplica::confirm_renewals() {
   for (const auto& [node, items] : to_confirm_) {
-    const bool understands =
-        std::max(machine_->level(), levels_.at(node.value)) >= machine::kLevelHistory;
-    if (!understands || !outbox_.is_connected(node)) continue;
+    if (!outbox_.is_connected(node)) continue;
     for (machine::Bytes rest = items; !rest.empty();) {
       const machine::Bytes part = rest.first(std::min(rest.size(), kRenewedBytesMax));
       send_to_keeper(node, {.type = stream::PeerMessage::Type::kRenewed, .items = part});

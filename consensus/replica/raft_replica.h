@@ -2,7 +2,7 @@
 //
 // Files: raft_start.cc, raft_replica.cc (inputs, time), raft_ready.cc (the batch),
 // raft_snapshots.cc, raft_memory.cc (the bound of the log, and who has enough memory to join),
-// raft_members.cc (members, and who should lead), raft_levels.cc (when streams begin),
+// raft_members.cc (members, and who should lead), raft_levels.cc (when the level rises),
 // raft_history.cc (one history, and digests), raft_time.cc (downtime and planned restarts),
 // raft_renewals.cc (the leader confirms renewals), raft_zones.cc (the members' zones).
 #pragma once
@@ -160,7 +160,7 @@ class RaftReplica final : public Replica {
   void on_renewed(machine::Bytes items);
 
   // raft_levels.cc
-  bool may_raise_level() const override { return true; }
+  bool keeps_streams() const override { return true; }
   raft::NodeSet linked_members() const override;
   raft::NodeSet all_members() const override { return raft_->tracker().members(); }
   void on_stream_message(NodeId from, const stream::PeerMessage& message);
@@ -168,15 +168,14 @@ class RaftReplica final : public Replica {
   bool is_up_to_date() const;
   Index log_first() const override { return raft_->log().first_index(); }
   void greet_members();
+  machine::Level common_level() const;
   void maybe_raise_level();
-  void refuse_for_level(NodeId member);
 
   // raft_history.cc
   const machine::ClusterRecord& cluster() const { return machine_->state().cluster; }
   void note_entry(const raft::Entry& entry);
   std::uint64_t proposed_history() const;
   HistoryStamp stamp_for(NodeId peer) const;
-  bool stamps_for(NodeId peer) const;
   void send_stamped(raft::Message message);
   void send_to_keeper(NodeId peer, const stream::PeerMessage& message) override;
   bool accept_stamp(NodeId from, const Stamped& message);
@@ -200,7 +199,7 @@ class RaftReplica final : public Replica {
   void maybe_give_way();
   bool shows(const MemberChange& change) const;
   bool keeps_quorum(WaitingChange& first);
-  bool keeps_streams(WaitingChange& first);
+  bool keeps_copies(WaitingChange& first);
   raft::NodeSet voters_after(const MemberChange& change) const;
   bool answers(NodeId id) const;
   std::uint32_t change_members_on();
@@ -247,7 +246,6 @@ class RaftReplica final : public Replica {
   std::vector<raft::Entry> committing_;
   Term leader_term_;
   Nanos gave_way_at_;
-  Nanos give_way_pause_;
   std::deque<WaitingChange> changes_;
   std::optional<Nanos> change_pending_since_;  // leader: one is proposed, or has to be ended
   Nanos ready_taken_at_;
@@ -281,8 +279,8 @@ class RaftReplica final : public Replica {
   raft::NodeSet greeted_;
   std::array<machine::Level, kNodesMax + 1> levels_{};  // that the members know; 0: not heard
   Nanos founded_at_ = kNever;  // when this node became the first leader of an empty log
-  Nanos level_look_at_;
-  Nanos level_unsure_at_;  // when this node last greeted a member, or was behind
+  Nanos greet_at_, greet_again_at_;
+  std::pair<Term, machine::Level> raised_;  // the latest proposal of this node
 
   std::uint64_t history_to_propose_ = 0;  // random
   Term named_in_;                         // the term in which this node has proposed it

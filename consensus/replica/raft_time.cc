@@ -52,7 +52,7 @@ void RaftReplica::report_clock() {
   const bool is_newly_settled =
       settled == raft_->term() && std::exchange(time_.round_term, Term{}) == settled;
   time_.has_reached_term = time_.has_reached_term || is_in_term;
-  if (machine_->level() < machine::kLevelResults || !all_members().contains(self())) return;
+  if (!machine_->rules().counts_downtime || !all_members().contains(self())) return;
   if (cluster().clocks.is_unsettled(raft_->term())) return report_for_new_term(is_in_term);
   if (!is_in_term || vitals_.behind_for(now_) >= timeout()) return;
   // Settling a term accounts for all time so far, as a reading does.
@@ -112,7 +112,7 @@ void RaftReplica::propose_clock_report(ClockReport purpose, Nanos wall_clock,
 
 bool RaftReplica::is_announcing_restart() const {
   const machine::State& state = machine_->state();
-  return is_leaving_ && !is_stopped() && state.level >= machine::kLevelResults &&
+  return is_leaving_ && !is_stopped() && state.rules().counts_downtime &&
          state.registry.leases().size() + state.sessions.size() > 0 &&
          state.registry.absences().by_node[self().value].run != run_number(life_) &&
          all_members().contains(self()) && hears_quorum();

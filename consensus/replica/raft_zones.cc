@@ -14,7 +14,7 @@ void RaftReplica::note_zone(const raft::Entry& entry) {
   logged_zones_.at(request->limit) = {entry.index, request->after};
 }
 
-// Returns 0 if the zone is not known. No member records its zone before level 5.
+// Returns 0 if the zone is not known.
 std::uint64_t RaftReplica::zone_of(NodeId member) const {
   if (member == self()) return config_.zone;
   const LoggedZone& logged = logged_zones_.at(member.value);

@@ -229,8 +229,12 @@ class Replica {
   virtual bool is_log_full() const { return false; }
   // Commands that add data wait meanwhile.
   virtual bool is_log_nearly_full() const { return false; }
-  // Of streams: whether the core takes care of `to_raise_`; the other members with a link.
-  virtual bool may_raise_level() const { return false; }
+  virtual bool keeps_streams() const { return false; }
+  // Requests for streams wait meanwhile. A leader raises the level at once (raft_levels.cc).
+  bool awaits_level() const {
+    return keeps_streams() && machine_->level() < machine::kLevelPrevious;
+  }
+  // The other members with a link.
   virtual raft::NodeSet linked_members() const { return {}; }
   // Those that keep streams.
   virtual raft::NodeSet all_members() const { return {}; }
@@ -478,10 +482,9 @@ class Replica {
   WorkWindow stream_writes_, costly_;
   std::uint64_t stream_bytes_in_flight_ = 0;
   std::uint64_t stream_window_bytes_ = config_.stream_bytes_in_flight_max;
-  std::vector<RequestSlot> to_raise_;  // commands that wait for a higher level
+  std::vector<RequestSlot> awaiting_level_;  // commands
   std::vector<RequestSlot> streams_woken_, at_gaps_;
   Nanos read_gaps_at_ = kNever;
-  bool has_loss_to_record_ = false;  // at a higher level
   struct Backup {
     std::uint64_t id = 0;  // 0: there is none
     Nanos asked_at;

@@ -17,7 +17,7 @@ constexpr Nanos kBackupIdleMin = seconds(3), kBackupIdleMax = seconds(60);
 }  // namespace
 
 void Replica::begin_backup(RequestSlot slot) {
-  if (!may_raise_level()) {
+  if (!keeps_streams()) {
     return refuse(slot, {.status = machine::Status::kUnsupported},
                   "the Byzantine mode keeps only keys; fix: ringroad registry backup");
   }
@@ -83,7 +83,7 @@ void Replica::refuse_backup_page(RequestSlot slot) {
 void Replica::tend_backup() {
   if (now_ - backup_.asked_at > kBackupIdleMax) {
     backup_ = {};
-  } else if (machine_->level() >= machine::kLevelStreams &&
+  } else if (machine_->rules().has_streams &&
              (backup_.source == nullptr || !backup_.source->is_done())) {
     keeper_.hold_files(now_);
   }

@@ -76,7 +76,7 @@ void Replica::begin_snapshot(const raft::Snapshot& snapshot, std::vector<std::by
   written_bytes_ = 0;
   is_saving_ = true;
   saving_since_ = next_piece_at_ = now_;
-  if (machine_->level() >= machine::kLevelStreams) keeper_.begin_flush();
+  if (machine_->rules().has_streams) keeper_.begin_flush();
 }
 
 // Writes the next piece if it is due, slowly enough for the log, and returns it.

@@ -28,23 +28,6 @@ bool may_ask(const ClientRequest& request, const machine::Request& decoded) {
   return request.share == Share::kServices && request.program.node().value == decoded.limit;
 }
 
-// The acknowledgement without its first settlements. It has no session, since the session would
-// take it for a repeat.
-std::vector<std::byte> rest_of_acknowledgement(machine::Request command, std::uint32_t settled) {
-  std::vector<std::byte> rest;
-  std::uint32_t number = 0;
-  machine::for_each_item<machine::Settlement>(command.value, [&](const machine::Settlement& one) {
-    if (++number > settled) machine::append_item(one, rest);
-    return true;
-  });
-  command.value = rest;
-  command.session = machine::kNoClient;
-  command.number = command.answered = {};
-  std::vector<std::byte> bytes(machine::encoded_bytes(command));
-  machine::encode(command, bytes);
-  return bytes;
-}
-
 }  // namespace
 
 bool Replica::submit(const ClientRequest& request, Nanos now) {
@@ -204,22 +187,6 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
   if (request->kind == machine::Kind::kOpenSession && result.status == machine::Status::kOk) {
     programs_.own(machine::ClientId{result.value}, request->program, now_);
   }
-  // Programs of release 0.4.0 ignore `more`, so the answer waits until the rest is done. A client
-  // that asks again gets `more` from its session, which leads here too.
-  if (request->kind == machine::Kind::kAcknowledge && result.more && !request->is_abandoned) {
-    const std::vector<std::byte> rest = rest_of_acknowledgement(request->decoded(), result.count);
-    const ClientRequest continuation{.client = request->client,
-                                     .bytes = rest,
-                                     .deadline = request->deadline,
-                                     .program = request->program,
-                                     .share = Share::kServices};
-    if (std::exchange(request->is_admitted, false)) leave_window(*request);
-    requests_.remove(envelope->slot);
-    // Invariant: it fits where the request was, since no share limits it.
-    const bool is_taken = submit(continuation, now_);
-    RR_CHECK(is_taken);
-    return;
-  }
   machine::Request decoded;
   const bool is_at_limit = result.status == machine::Status::kNoRoom ||
                            machine::rejection_in(result) >= machine::Rejection::kIndexFull;
@@ -326,6 +293,10 @@ std::uint32_t Replica::answer_reads() {
 // False: nothing has changed yet, and the request waits.
 bool Replica::answer_query(RequestSlot slot) {
   Request& request = requests_.at(slot);
+  if (awaits_level() && level_of(request.kind) > machine::kLevelFirst) {
+    ask_again_soon(slot);
+    return true;
+  }
   // A lookup need not wait for the searches of others.
   const bool is_lookup =
       request.kind == machine::Kind::kGet || request.kind == machine::Kind::kLeaseLeft;
@@ -485,8 +456,8 @@ std::optional<machine::Request> Replica::request_of_kind(const raft::Entry& entr
   return status == machine::Status::kOk ? std::optional(request) : std::nullopt;
 }
 
-// A probe is an envelope without a request. It takes the path of a write, and every release applies
-// it without a change. It may be lost, so it is repeated.
+// A probe is an envelope without a request. It takes the path of a write, and changes nothing.
+// It may be lost, so it is repeated.
 void Replica::maybe_probe(bool is_member) {
   if (!is_member) return vitals_.on_own_commit(now_);
   if (vitals_.since_own_commit(now_) < config_.probe_interval ||

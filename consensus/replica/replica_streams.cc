@@ -44,12 +44,12 @@ void discard_unawaited_results(const machine::Request& report, std::span<std::by
 
 // The machine is another one, or has a higher level.
 void Replica::on_new_streams() {
-  if (machine_->level() < machine::kLevelStreams) return;
+  if (!machine_->rules().has_streams) return;
   keeper_.on_index(machine_->state().streams, machine_->applied());
   const std::size_t known = streams_woken_.size();
   watches_.take_of_streams(streams_woken_);
   wake_from(known);
-  for (const RequestSlot slot : std::exchange(to_raise_, {})) {
+  for (const RequestSlot slot : std::exchange(awaiting_level_, {})) {
     if (const Request* const request = requests_.find(slot))
       submit_of_streams(slot, request->decoded());
   }
@@ -83,7 +83,7 @@ std::uint32_t Replica::serve_streams() {
     if (requests_.find(slot) != nullptr && !answer_query(slot)) wait_for_change(slot);
   }
   streams_woken_.clear();
-  if (machine_->level() < machine::kLevelStreams || !can_take_ready()) return work;
+  if (!machine_->rules().has_streams || !can_take_ready()) return work;
   if (durable::Errand* const errand = keeper_.poll_errand(machine_->state(), now_)) {
     durable::LogJob& job = claim();
     job.must_sync = false;
@@ -192,10 +192,8 @@ void Replica::submit_of_streams(RequestSlot slot, const machine::Request& reques
                                " MiB free, and streams leave ", stream::kReserveBytes >> 20,
                                " to the log; fix: free some space, or let streams keep less"));
   }
-  if (machine_->level() >= machine_->state().streams.level_needed(request)) {
-    return queue_of_streams(slot, request);
-  }
-  if (may_raise_level()) return to_raise_.push_back(slot);
+  if (awaits_level()) return awaiting_level_.push_back(slot);
+  if (keeps_streams()) return queue_of_streams(slot, request);
   refuse(slot, {.status = machine::Status::kUnsupported},
          "the Byzantine mode keeps no streams; fix: a cluster with /consensus/mode \"raft\"");
 }
@@ -203,8 +201,7 @@ void Replica::submit_of_streams(RequestSlot slot, const machine::Request& reques
 // A member that is behind may not know all members. Under load each is a little behind.
 void Replica::record_loss(const machine::Request& loss) {
   const bool is_current = vitals_.behind_for(now_) < timeout();
-  has_loss_to_record_ = machine_->level() < machine::kLevelLosses;
-  if (!has_loss_to_record_ && may_propose() && is_current) propose_own(loss);
+  if (!awaits_level() && may_propose() && is_current) propose_own(loss);
 }
 
 void Replica::refuse(RequestSlot slot, machine::Answer result, const std::string& reason) {

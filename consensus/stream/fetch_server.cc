@@ -7,7 +7,7 @@ namespace ringroad::stream {
 
 namespace {
 
-// Of one peer. An earlier release has no window: it sends a fetch for each reader, and repeats it.
+// Of one peer.
 constexpr std::size_t kFetchesWaitingMax = 4096;
 // The peers share this many replies, which are being read or wait for room.
 constexpr std::size_t kRepliesMax = 32;

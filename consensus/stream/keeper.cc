@@ -316,7 +316,7 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
   tend_copies(streams, now);
   is_tidying_ = (is_tidying_ || tidies) && !holds_files(now);
   walk_on(streams, now);
-  if (state.level >= machine::kLevelHistory) comparison_.poll(streams, now, errand_.digests);
+  if (state.rules().has_cluster_record) comparison_.poll(streams, now, errand_.digests);
   const bool flushes = flush_ == Flush::kBegin || (flush_ == Flush::kGoOn && !has_unwritten_);
   if (scrub_at_ == kNever) scrub_at_ = now + kScrubInterval;
   errand_.scrubs = now >= scrub_at_;

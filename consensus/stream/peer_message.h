@@ -3,8 +3,6 @@
 //   0 and 2, 2: no message of Raft or of the Byzantine mode begins so
 //   type 1, zero 1, level 4, stream 8, first 8, last 8, token 8, since 8, then items as in an
 //   answer to `read log`
-//
-// A node of an earlier release drops it, and counts it as undecodable.
 #pragma once
 
 #include <optional>
@@ -23,19 +21,17 @@ struct PeerMessage {
     kNoRoom,   // the sender's disk has only `first` bytes free
     // In kKept and kSurvey, `since` is Placement::zones_digest().
     kKept,  // it has flushed its share of the entries up to index `first`, among the members `last`
-    // Only members that know level 3 understand the following ones.
-    kLacks,   // as kEntries without items, and for certain. For a kFetch with the name as items
-    kSurvey,  // is it whole at index `token`, among the members `last`? Node `first` is to leave
-    kReport,  // on `token`: `first` entries to go; it cannot get `last`, of `stream` and others
-    kHold,    // a backup runs: remove no file for now
-    // From level 5 on.
+    kLacks,     // as kEntries without items, and for certain. For a kFetch with the name as items
+    kSurvey,    // is it whole at index `token`, among the members `last`? Node `first` is to leave
+    kReport,    // on `token`: `first` entries to go; it cannot get `last`, of `stream` and others
+    kHold,      // a backup runs: remove no file for now
     kCompare,   // `token` is the digest of its entries from `first` to `last`. Items: the name
     kDigest,    // the reply, likewise. It may end earlier; `last` 0: the sender lacks `first`
     kSlowDown,  // from the leader. `first` 1: its log is nearly full; 0: it no longer is
     kRenewed,   // from the leader. Items: the receiver's renewals that it has applied
   };
   // A kHello with this token asks for a kWelcome with the token, and with the bytes of state that
-  // its sender can hold as `first`. Earlier releases send a plain one.
+  // its sender can hold as `first`.
   static constexpr std::uint64_t kAsksForMemory = 1;
   static constexpr std::uint16_t kFront = 0x0200;
   static constexpr std::size_t kHeadBytes = 48;
@@ -48,7 +44,7 @@ struct PeerMessage {
   std::uint64_t since_ns = 0;
   machine::Bytes items = {};
 
-  // A greeting has no stamp (consensus/replica/history_stamp.h), so that every release reads it.
+  // A greeting has no stamp (consensus/replica/history_stamp.h): it says nothing of a history.
   bool is_greeting() const { return type == Type::kHello || type == Type::kWelcome; }
 };
 

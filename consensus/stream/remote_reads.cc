@@ -12,10 +12,6 @@ namespace {
 
 constexpr std::uint64_t kReplyOverheadBytes = 128;
 constexpr std::uint32_t kLossesMax = 3;
-// Release 0.4.0 divides 128 buffers among at least six peers, if it discovers them. It drops
-// replies and heartbeats when a peer's part is full. So fetches take a quarter, and Raft's appends
-// half.
-constexpr std::uint32_t kBuffersOfEarlierRelease = 32, kPeersOfEarlierRelease = 6;
 
 }  // namespace
 
@@ -73,11 +69,7 @@ void RemoteReads::ask_next(Fetch fetch) {
 }
 
 bool RemoteReads::may_send(NodeId id, const Peer& peer, std::uint64_t bytes) const {
-  if (peer.in_flight.empty()) return true;
-  if (!peer.window.has_room(bytes) || !host_.has_room(id)) return false;
-  return !peer.may_drop_replies ||
-         peer.in_flight.size() <
-             kBuffersOfEarlierRelease / std::max(host_.members().count(), kPeersOfEarlierRelease);
+  return peer.in_flight.empty() || (peer.window.has_room(bytes) && host_.has_room(id));
 }
 
 void RemoteReads::send_waiting(Nanos now) {
@@ -117,7 +109,6 @@ void RemoteReads::on_entries(NodeId from, const PeerMessage& message, Nanos now)
   const auto found = peers_.find(from);
   if (found == peers_.end()) return;
   Peer& peer = found->second;
-  peer.may_drop_replies = message.level < machine::kLevelHistory;
   const auto at = std::ranges::find_if(
       peer.in_flight, [&](const Fetch& fetch) { return fetch.is_answered_by(message); });
   if (at != peer.in_flight.end()) {
@@ -167,7 +158,6 @@ void RemoteReads::take_reply(NodeId from, const PeerMessage& reply, Read& read) 
     return item.payload.size() >= machine::kEntryBytesMin && read.add(item, items_bytes_max_);
   });
   if (reply.type == PeerMessage::Type::kLacks) read.lacking.insert(from);
-  // A peer of an earlier release does not tell where its gap ends, and confirms no loss either.
   if (reply.since_ns != 0 || read.purpose != Read::Purpose::kWalk) {
     read.gap_until = std::min(read.gap_until, std::max(reply.since_ns, read.first + 1));
   }

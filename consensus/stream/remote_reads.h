@@ -105,7 +105,6 @@ class RemoteReads {
     FetchWindow window;
     std::deque<Fetch> waiting, in_flight;
     Nanos due;  // of the next reply, while a fetch is in flight
-    bool may_drop_replies = true;
   };
 
   std::size_t& waiting(const Fetch& fetch) {

@@ -72,23 +72,18 @@ Finding Survey::on_member(NodeId member, const machine::Streams& streams) const 
                                         " left to check or fetch")};
 }
 
-Finding Survey::on_promotion(NodeId learner, const Members& members,
-                             const machine::Streams& streams) const {
+Finding Survey::on_promotion(NodeId learner, const machine::Streams& streams) const {
   if (planted(machine::Bug::kRemovalUnchecked)) return {};
-  return members.of_earlier_release.contains(learner) ? Finding{} : on_member(learner, streams);
+  return on_member(learner, streams);
 }
 
-Finding Survey::on_removal(NodeId leaving, const Members& members, const machine::Streams& streams,
+Finding Survey::on_removal(NodeId leaving, raft::NodeSet linked, const machine::Streams& streams,
                            const Placement& placement) const {
   if (planted(machine::Bug::kRemovalUnchecked) && !streams.has_few_copies()) return {};
-  const raft::NodeSet staying = members.linked - raft::NodeSet{leaving};
-  raft::NodeSet reporting = staying - members.of_earlier_release;
+  const raft::NodeSet staying = linked - raft::NodeSet{leaving};
   Finding worst;
-  for (const NodeId member : reporting) {
-    if (Finding one = on_member(member, streams); one.is > worst.is) worst = std::move(one);
-  }
   for (const NodeId member : staying) {
-    if (placement.has_kept(member)) reporting.insert(member);
+    if (Finding one = on_member(member, streams); one.is > worst.is) worst = std::move(one);
   }
   StreamList only_there, at_risk;
   for (const auto& [name, stream] : streams.map()) {
@@ -96,10 +91,10 @@ Finding Survey::on_removal(NodeId leaving, const Members& members, const machine
       continue;
     const raft::NodeSet keepers = placement.keepers(name, stream);
     const raft::NodeSet others = keepers - raft::NodeSet{leaving};
-    const bool drops_copy = (keepers & members.linked).contains(leaving);
+    const bool drops_copy = (keepers & linked).contains(leaving);
     if (others.empty()) {
       only_there.add(name, stream);
-    } else if ((others & reporting).empty() ||
+    } else if ((others & staying).empty() ||
                (drops_copy && others.count() > 1 && (others & staying).count() == 1)) {
       at_risk.add(name, stream);
     }
@@ -110,9 +105,8 @@ Finding Survey::on_removal(NodeId leaving, const Members& members, const machine
                          "; fix: declare those with --copies 3, and try again")};
   }
   if (at_risk.empty()) return worst;
-  return {Is::kStuck,
-          absl::StrCat("too few other members confirm that they have ", at_risk.text(),
-                       "; fix: start or remove those that are down, and upgrade older ones")};
+  return {Is::kStuck, absl::StrCat("too few other members confirm that they have ", at_risk.text(),
+                                   "; fix: start or remove those that are down")};
 }
 
 }  // namespace ringroad::stream

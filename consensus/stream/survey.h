@@ -29,19 +29,14 @@ struct Finding {
 
 class Survey {
  public:
-  struct Members {
-    raft::NodeSet linked;                   // with this node
-    raft::NodeSet of_earlier_release = {};  // they send no reports
-  };
-
   // Reports count only if their member had applied the entries up to `index`. It never falls.
   void require(raft::Index index);
   raft::Index index() const { return index_; }
   void on_report(NodeId from, const PeerMessage& report);
 
-  Finding on_promotion(NodeId learner, const Members& members,
-                       const machine::Streams& streams) const;
-  Finding on_removal(NodeId leaving, const Members& members, const machine::Streams& streams,
+  Finding on_promotion(NodeId learner, const machine::Streams& streams) const;
+  // `linked`: this node, and the members that it has a link to.
+  Finding on_removal(NodeId leaving, raft::NodeSet linked, const machine::Streams& streams,
                      const Placement& placement) const;
 
  private:

@@ -48,18 +48,17 @@ void offer_what_is_applied(Node& node) {
   if (!node.snapshots_by_hand) Environment::offer_snapshot(node);
 }
 
-// Encodes a message as one version does, and decodes it as another. A snapshot's bytes that are no
-// chunk go beside it.
-void pass_between(raft::MessageVersion writer, raft::MessageVersion reader, HeldMessage& held) {
+// Encodes a message and decodes it. A snapshot's bytes that are no chunk go beside it.
+void pass_through_codec(HeldMessage& held) {
   raft::Message sent = held.message;
   const std::vector<raft::Entry> sent_entries = views(held.entries);
   sent.entries = sent_entries;
   sent.chunk = reinterpret_cast<const std::byte*>(held.bytes.data());
-  std::vector<std::byte> wire(raft::encoded_bytes(sent, writer));
-  raft::encode(sent, wire, writer);
+  std::vector<std::byte> wire(raft::encoded_bytes(sent));
+  raft::encode(sent, wire);
   raft::Message read;
   std::vector<raft::Entry> entries;
-  const raft::DecodeResult result = raft::decode(wire, entries, read, reader);
+  const raft::DecodeResult result = raft::decode(wire, entries, read);
   if (result != raft::DecodeResult::kOk) {
     throw BadCommand(
         absl::StrCat("the reader refuses a message: ", std::string(raft::name_of(result))));
@@ -135,7 +134,6 @@ absl::Status Environment::add_nodes(std::size_t count, const NodeTemplate& as) {
     node->snapshot_bytes_min = as.snapshot_bytes_min;
     node->snapshots_by_hand = as.snapshots_by_hand;
     node->machine_on_disk = as.machine_on_disk;
-    node->message_version = as.message_version;
     node->machine = Machine{as.content};
     node->history.push_back(node->save(snapshot));
     if (auto status = node->config.validate(); !status.ok()) return status;
@@ -313,9 +311,7 @@ void Environment::send(const Node& from, HeldMessage held) {
     held.bytes = from.saved(m.snapshot.index).bytes;
     if (m.snapshot.size_bytes > 0) held.bytes = held.bytes.substr(m.chunk_offset, m.chunk_bytes);
   }
-  if (!is_local(m) && m.to.value <= nodes_.size()) {
-    pass_between(from.message_version, node_or_its_remains(m.to).message_version, held);
-  }
+  if (!is_local(m) && m.to.value <= nodes_.size()) pass_through_codec(held);
   network_.send(std::move(held));
 }
 

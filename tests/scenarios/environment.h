@@ -57,7 +57,6 @@ struct NodeTemplate {
   bool snapshots_by_hand = false;
   // A restart finds it as it was.
   bool machine_on_disk = false;
-  raft::MessageVersion message_version = raft::MessageVersion::kCurrent;
   bool bootstraps() const {
     return !snapshot.empty() || !content.empty() || snapshot.conf != raft::ConfState{};
   }
@@ -83,7 +82,6 @@ struct Node {
   std::uint64_t snapshot_bytes_min = 0;
   bool snapshots_by_hand = false;
   bool machine_on_disk = false;
-  raft::MessageVersion message_version = raft::MessageVersion::kCurrent;
   std::unique_ptr<raft::Raft> raft;
   Nanos now;
   Storage storage;

@@ -16,12 +16,10 @@ void run_splitter(fuzz::Input input) {
     RR_CHECK(to == kPeer && head.size() + rest.size() <= link_bytes_max);
     return has_room;
   });
-  Nanos now;
   std::size_t arrived_bytes = 0;
   while (!input.empty()) {
     const auto action = input.take<std::uint8_t>();
     has_room = (action & 0x10) == 0;
-    now = now + milliseconds(action >> 5) * 100;
     if (action % 4 == 0) {
       const Bytes piece = std::as_bytes(input.take_piece());
       arrived_bytes += piece.size();
@@ -32,11 +30,11 @@ void run_splitter(fuzz::Input input) {
       splitter.on_link_up(kPeer, action >> 2 & 1, input.take<std::uint16_t>());
       link_bytes_max = splitter.link_bytes_max(kPeer);
     } else if (action % 4 == 2) {
-      (void)splitter.queue(kPeer, std::vector<std::byte>(input.take<std::uint16_t>()), now);
+      (void)splitter.queue(kPeer, std::vector<std::byte>(input.take<std::uint16_t>()));
     } else {
       splitter.on_link_down(kPeer);
     }
-    splitter.flush(now);
+    splitter.flush();
   }
 }
 

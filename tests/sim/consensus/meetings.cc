@@ -73,8 +73,6 @@ void Meetings::begin(Operation operation, NodeId node) {
       return world_.node(node).back_up();
     case Operation::kChange:
       return world_.membership().change_now();
-    case Operation::kUpgrade:
-      return cause(Trouble::kVersions);
     case Operation::kRestore:
       return world_.clients().restore();
     case Operation::kRenewal:

@@ -97,7 +97,6 @@ void Node::run() {
   service_ = std::make_unique<durable::LogService>(*log_, files_, *channel_);
   state_ = State::kRunning;
   world_.operations().end(Operation::kRestart, NodeSet{id_});
-  world_.observe_versions();
   is_non_voting_ = raft().status().awaited != Index{};
   if (is_non_voting_) {
     lost_up_to_ = std::max(lost_up_to_, raft().status().awaited);

@@ -79,9 +79,6 @@ class Node final : private consensus::Outbox, private consensus::RequestSink {
   bool rot_snapshot(Prng& chance);
   // Its disk still has that one.
   bool has_bad_snapshot() const { return !disk_.durable(bad_snapshot_).empty(); }
-  // The version of the messages that it reads and writes.
-  void install(MessageVersion version) { version_ = version; }
-  MessageVersion version() const { return version_; }
 
   NodeId id() const { return id_; }
   State state() const { return state_; }
@@ -162,7 +159,6 @@ class Node final : private consensus::Outbox, private consensus::RequestSink {
   Prng prng_;
   Clock clock_;
   State state_ = State::kOff;
-  MessageVersion version_ = MessageVersion::kCurrent;
 
   Disk disk_;
   DiskFiles files_;

@@ -61,7 +61,7 @@ void Node::handle(NodeId from, std::span<const std::byte> bytes) {
   const auto inner = stamped ? stamped->inner : bytes;
   if (inner.empty() || stream::decode(inner)) return replica_->on_message(from, bytes);
   Message message;
-  const DecodeResult result = decode(inner, decoded_, message, version_);
+  const DecodeResult result = decode(inner, decoded_, message);
   if (result != DecodeResult::kOk || message.to != id_ ||
       (message.from != from && message.type != MessageType::kTransferLeader)) {
     world_.invariants().fail(id_, "a message does not decode: " + std::string(name_of(result)));
@@ -84,15 +84,7 @@ void Node::handle(NodeId from, std::span<const std::byte> bytes) {
   }
   if (message.type == MessageType::kTimeoutNow) world_.tally().add(Fault::kTransferTaken);
   world_.invariants().on_receive(id_, message);
-  if (version_ == MessageVersion::kCurrent) {
-    replica_->on_message(from, bytes);
-    return;
-  }
-  // The fields that the previous version has.
-  message.prefix = bytes.first(bytes.size() - inner.size());
-  Bytes known(encoded_bytes(message, version_));
-  encode(message, known, version_);
-  replica_->on_message(from, known);
+  replica_->on_message(from, bytes);
 }
 
 void Node::request(const Request& request) {
@@ -253,8 +245,8 @@ std::uint64_t Node::digest() const { return machine::hash_of(replica_->machine()
 
 void Node::send(const Message& message) {
   world_.invariants().on_send(id_, message);
-  Bytes bytes(encoded_bytes(message, version_));
-  encode(message, bytes, version_);
+  Bytes bytes(encoded_bytes(message));
+  encode(message, bytes);
   world_.network().send(id_, message.to, std::move(bytes));
 }
 

@@ -7,9 +7,9 @@ namespace ringroad::raft::sim {
 namespace {
 
 constexpr std::array<std::string_view, kOperations> kNames = {
-    "snapshot out", "snapshot in", "own snapshot", "transfer",  "drain",
-    "promotion",    "restart",     "full disk",    "slow disk", "bad snapshot",
-    "backup",       "change",      "upgrade",      "restore",   "link renewal",
+    "snapshot out", "snapshot in", "own snapshot", "transfer",     "drain",
+    "promotion",    "restart",     "full disk",    "slow disk",    "bad snapshot",
+    "backup",       "change",      "restore",      "link renewal",
 };
 
 struct Exception {
@@ -28,7 +28,6 @@ constexpr Exception kExceptions[] = {
     {Operation::kBadSnapshot,
      Operation::kBadSnapshot,
      {Place::kNowhere, "the others have to be intact"}},
-    {Operation::kUpgrade, Operation::kUpgrade, {Place::kNowhere, "there are two versions"}},
     {Operation::kRestore, Operation::kRestore, {Place::kNowhere, "one client restores"}},
 };
 

@@ -25,7 +25,6 @@ enum class Operation : std::uint8_t {
   kBackup,       // a client reads all keys, page by page
   // These concern all nodes.
   kChange,   // of the membership
-  kUpgrade,  // nodes have different versions
   kRestore,  // a client writes a whole registry back
   // Only over links.
   kRenewal,  // a link's session ends, and another one begins

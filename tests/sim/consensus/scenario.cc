@@ -16,11 +16,11 @@ T pick(Prng& prng, const T (&values)[N]) {
 }
 
 constexpr std::array<std::string_view, kTroubles> kTroubleNames = {
-    "loss",       "duplicate",    "reorder",    "partition",  "pause",       "crash",
-    "kill",       "tripwire",     "torn-write", "misdirect",  "rot",         "slow-disk",
-    "stuck-disk", "full-disk",    "disk-error", "read-error", "clock-drift", "membership",
-    "transfer",   "compaction",   "forget",     "campaign",   "versions",    "lease-edge",
-    "drain",      "bad-snapshot", "meeting"};
+    "loss",         "duplicate",  "reorder",    "partition",  "pause",       "crash",
+    "kill",         "tripwire",   "torn-write", "misdirect",  "rot",         "slow-disk",
+    "stuck-disk",   "full-disk",  "disk-error", "read-error", "clock-drift", "membership",
+    "transfer",     "compaction", "forget",     "campaign",   "lease-edge",  "drain",
+    "bad-snapshot", "meeting"};
 
 // Each kind is in about every other seed. A third of the seeds have fewer kinds, so that more of
 // each happens. Most have changes of the membership; a few seeds have no trouble at all.
@@ -193,8 +193,6 @@ Scenario draw_scenario(std::uint64_t seed, Mode mode, TroubleSet allowed) {
   draw_raft(prng, s);
   draw_replica(prng, s);
   draw_faults(prng, s);
-  const NodeSet not_upgraded{prng.next()};
-  if (s.troubles.has(Trouble::kVersions)) s.not_upgraded = not_upgraded;
   draw_load(prng, s);
   // Clients that never rest fill a window of four entries. A member that is behind then gets
   // entries exactly as fast as they come, and no protocol lets it catch up.

@@ -38,7 +38,6 @@ enum class Trouble : std::uint8_t {
   kCompaction,
   kForget,       // a core is told to forget chunks, leaders or peers for no reason
   kCampaign,     // nodes campaign for no reason
-  kVersions,     // nodes use two versions of the messages, and are upgraded and downgraded
   kLeaseEdge,    // a lost leader's successor is elected just before the old lease ends
   kDrain,        // nodes are drained: they hand leadership over, and do so until it is taken back
   kBadSnapshot,  // a running node's latest snapshot changes on its disk
@@ -98,7 +97,6 @@ struct Scenario {
   durable::LogConfig log;
   consensus::ReplicaConfig replica;  // each node sets its own id
   bool zones = false;
-  NodeSet not_upgraded;  // these begin with the previous version of the messages
   // Links have a node's default settings, and run over Network::set_routes(). A client stays with
   // its node for as long as that runs.
   bool has_routes = false;

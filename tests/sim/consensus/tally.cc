@@ -10,8 +10,6 @@ std::string_view name_of(Fault fault) {
                                                     "paused",
                                                     "clock fast",
                                                     "clock slow",
-                                                    "upgraded",
-                                                    "taken back a version",
                                                     "crash at a write",
                                                     "crash at a flush",
                                                     "crash at a rename",

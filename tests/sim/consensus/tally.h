@@ -16,8 +16,6 @@ enum class Fault : std::uint8_t {
   kPaused,
   kClockFast,  // nodes whose clocks run at the bound that leases allow
   kClockSlow,
-  kUpgraded,
-  kTakenBack,
   // Crashes at an operation of the disk.
   kCrashAtWrite,
   kCrashAtFlush,

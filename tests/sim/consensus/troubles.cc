@@ -8,12 +8,12 @@
 namespace ringroad::raft::sim {
 
 namespace {
-constexpr Trouble kCaused[] = {Trouble::kPartition, Trouble::kPause,       Trouble::kCrash,
-                               Trouble::kKill,      Trouble::kTripwire,    Trouble::kMisdirect,
-                               Trouble::kRot,       Trouble::kSlowDisk,    Trouble::kStuckDisk,
-                               Trouble::kFullDisk,  Trouble::kTransfer,    Trouble::kForget,
-                               Trouble::kCampaign,  Trouble::kVersions,    Trouble::kLeaseEdge,
-                               Trouble::kDrain,     Trouble::kBadSnapshot, Trouble::kMeeting};
+constexpr Trouble kCaused[] = {Trouble::kPartition,   Trouble::kPause,     Trouble::kCrash,
+                               Trouble::kKill,        Trouble::kTripwire,  Trouble::kMisdirect,
+                               Trouble::kRot,         Trouble::kSlowDisk,  Trouble::kStuckDisk,
+                               Trouble::kFullDisk,    Trouble::kTransfer,  Trouble::kForget,
+                               Trouble::kCampaign,    Trouble::kLeaseEdge, Trouble::kDrain,
+                               Trouble::kBadSnapshot, Trouble::kMeeting};
 constexpr std::uint32_t kTriesToRuin = 40;
 }  // namespace
 
@@ -69,9 +69,6 @@ void Troubles::cause(Trouble trouble, Node& node) {
     case Trouble::kLeaseEdge:
       lease_edges_.come_to_one();
       break;
-    case Trouble::kVersions:
-      change_version(node);
-      break;
     case Trouble::kDrain:
       if (!node.is_drained()) world_.tally().add(Fault::kDrained);
       world_.note(node.id(), node.is_drained() ? "is drained no more" : "is drained");
@@ -96,15 +93,6 @@ void Troubles::cause(Trouble trouble, Node& node) {
     default:
       disk_trouble(trouble, node);
   }
-}
-
-// An upgrade, and sometimes a downgrade.
-void Troubles::change_version(Node& node) {
-  const bool is_back = prng_.below(4) == 0;
-  node.install(is_back ? MessageVersion::kPrevious : MessageVersion::kCurrent);
-  world_.note(node.id(), is_back ? "is taken back a version" : "is upgraded");
-  world_.tally().add(is_back ? Fault::kTakenBack : Fault::kUpgraded);
-  world_.crash(node.id(), {.power = false});
 }
 
 // At the n-th operation of its disk from now on, or the n-th of one kind.

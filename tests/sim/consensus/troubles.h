@@ -20,7 +20,6 @@ class Troubles {
  private:
   void partition();
   void transfer(Node& node);
-  void change_version(Node& node);
   void disk_trouble(Trouble trouble, Node& node);
   void forget(Node& node);
   void trip(Node& node);

@@ -59,7 +59,6 @@ World::~World() = default;
 Node& World::add(NodeId id) {
   nodes_.insert(id);
   node_[id.value] = std::make_unique<Node>(id, *this, first_members_, prng_.fork());
-  if (scenario_.not_upgraded.contains(id)) node(id).install(MessageVersion::kPrevious);
   return node(id);
 }
 
@@ -136,14 +135,6 @@ void World::restart_later(NodeId id, Nanos down_min, Nanos down_max) {
     const Node::State state = node(id).state();
     if (state == Node::State::kOff || state == Node::State::kFailed) node(id).start();
   });
-}
-
-void World::observe_versions() {
-  const NodeSet all = running();
-  const auto is_old = [this](NodeId id) { return node(id).version() == MessageVersion::kPrevious; };
-  std::uint32_t old = 0;
-  for (const NodeId id : all) old += is_old(id) ? 1 : 0;
-  operations_.set(Operation::kUpgrade, kAllNodes, old > 0 && old < all.count());
 }
 
 void World::on_stopped(NodeId id) {

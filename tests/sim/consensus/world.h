@@ -93,8 +93,6 @@ class World {
   Tally& tally() { return tally_; }
   Operations& operations() { return operations_; }
   Membership& membership() { return *membership_; }
-  // A node has started, perhaps with another version.
-  void observe_versions();
   // Whether the cluster can recover without this node's disk.
   bool may_damage(NodeId id) const;
   // Nodes with a ruined disk that have not been up since.

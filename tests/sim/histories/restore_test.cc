@@ -81,20 +81,23 @@ TEST(History, ANewClusterAgreesOnAnId) {
   EXPECT_NE(cluster.agreement(1).history, other.agreement(1).history);
 }
 
-TEST(History, GetsItsIdOnlyWhenTheLastMemberIsUpgraded) {
+TEST(Level, RisesOnlyWhenTheLastMemberIsUpgraded) {
   RestoringCluster cluster(3);
-  cluster.set_release_level(3, machine::kLevelJobs);
+  const auto all_are_at = [&](machine::Level level) {
+    return std::ranges::all_of(
+        kNodes, [&](std::uint16_t node) { return cluster.any(node).machine().level() == level; });
+  };
+  cluster.set_release_level(3, machine::kLevelPrevious);
   ASSERT_TRUE(cluster.writes(1, "mixed"));
   cluster.run_for(seconds(12));
-  for (const std::uint16_t node : kNodes) {
-    EXPECT_EQ(cluster.any(node).machine().level(), machine::kLevelFirst);
-    EXPECT_FALSE(cluster.is_red(node));
-  }
+  EXPECT_TRUE(all_are_at(machine::kLevelPrevious));
+  for (const std::uint16_t node : kNodes) EXPECT_FALSE(cluster.is_red(node));
   cluster.kill(3);
-  cluster.run_for(milliseconds(100));
+  cluster.run_for(seconds(12));
+  EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelPrevious) << "it may come back as is";
   cluster.set_release_level(3, machine::kLevelKnown);
   cluster.start(3);
-  await_name(cluster, kThree);
+  cluster.run_until([&] { return all_are_at(machine::kLevelKnown); }, "the new level");
   EXPECT_EQ(cluster.value_of(3, "mixed"), "v");
 }
 
@@ -127,23 +130,8 @@ TEST(History, AnOldMajorityDoesNotTakeOverARestoredSurvivor) {
   EXPECT_EQ(cluster.agreement(2).of_other_history, 0b001U);
 }
 
-TEST(History, AMemberOfAnEarlierReleaseCountsAsAnotherHistoryAfterARestore) {
-  RestoringCluster cluster(3);
-  cluster.set_release_level(3, machine::kLevelJobs);
-  ASSERT_TRUE(cluster.writes(1, "saved"));
-  const Backup backup = cluster.back_up(1);
-  for (int i = 0; i < 150; ++i) ASSERT_TRUE(cluster.writes(3, "unsaved"));
-  restore_and_start(cluster, backup, NodeSet{0b011});
-  ASSERT_TRUE(cluster.writes(1, "new"));
-  cluster.run_for(seconds(3));
-  EXPECT_EQ(cluster.value_of(2, "new") + cluster.value_of(2, "unsaved"), "v-");
-  EXPECT_EQ(cluster.value_of(3, "unsaved", Consistency::kStale), "v");
-  EXPECT_EQ(cluster.agreement(1).of_other_history, 0b100U);
-}
-
 TEST(History, ANewClusterKeepsOutAnAbsentMemberThatBringsAnOldDisk) {
   RestoringCluster cluster(3);
-  cluster.set_release_level(3, machine::kLevelJobs);
   cluster.leader();
   for (int i = 0; i < 150; ++i) ASSERT_TRUE(cluster.writes(3, "old"));
   for (const std::uint16_t node : kNodes) cluster.kill(node);
@@ -157,7 +145,7 @@ TEST(History, ANewClusterKeepsOutAnAbsentMemberThatBringsAnOldDisk) {
   cluster.run_for(seconds(3));
   EXPECT_EQ(cluster.value_of(2, "new") + cluster.value_of(2, "old"), "v-");
   EXPECT_EQ(cluster.value_of(3, "old", Consistency::kStale), "v");
-  EXPECT_EQ(cluster.agreement(1).of_earlier_release, 0b100U);
+  EXPECT_EQ(cluster.agreement(1).of_other_history, 0b100U);
 }
 
 TEST(History, NewLogsThatAreAMajorityOfTheInitialMembersFoundNoSecondCluster) {

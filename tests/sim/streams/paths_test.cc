@@ -54,10 +54,7 @@ class Transfer {
       auto message = stream::decode(bytes);
       if (!message) return;
       if (message->type == Type::kFetch && begun_at == kNever) begun_at = cluster.now();
-      if (message->type != Type::kEntries) return;
-      bytes_replied += message->items.size();
-      message->level = level_of_replies;
-      bytes = stream::encode(*message);
+      if (message->type == Type::kEntries) bytes_replied += message->items.size();
     });
   }
 
@@ -185,7 +182,6 @@ class Transfer {
   Prng prng;
   std::uint16_t asker = 3;
   ReplicaCluster::Buffers buffers;
-  machine::Level level_of_replies = machine::kLevelKnown;
   std::multiset<std::string> texts;
   std::uint64_t entries = 0, bytes_published = 0, bytes_replied = 0;
   Nanos begun_at = kNever;
@@ -278,25 +274,6 @@ TEST(StreamPaths, ABackupReadsAheadFromOtherMembers) {
     transfer.run(is_done, shape);
     EXPECT_TRUE(found == transfer.texts);
   });
-}
-
-// Release 0.4.0 holds no reply back. With few buffers, as in a large cluster, it drops some.
-TEST(StreamPaths, AMemberCatchesUpFromAnEarlierRelease) {
-  for (const Shape shape : {Shape::kEqual, Shape::kInboxes}) {
-    for (const std::uint32_t count : {21U, 4U}) {
-      SCOPED_TRACE(testing::Message() << count << " buffers");
-      Transfer transfer(1);
-      fall_behind(transfer, shape);
-      transfer.buffers = {.large = count, .small = 0, .tells_room = false};
-      transfer.level_of_replies = machine::Level{4};
-      transfer.set_path({milliseconds(80), 1'000'000'000});
-      transfer.cluster.run_until([&] { return transfer.begun_at != kNever; }, "a fetch");
-      transfer.cluster.run_until([&] { return transfer.is_whole(); }, "all entries",
-                                 seconds(count == 4 ? 24 : 8));
-      transfer.expect_all_on_disk();
-      EXPECT_EQ(transfer.cluster.messages_dropped() > 0, count == 4);
-    }
-  }
 }
 
 TEST(StreamPaths, AMemberWithFewBuffersHoldsRepliesBack) {

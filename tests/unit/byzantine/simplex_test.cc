@@ -92,7 +92,7 @@ TEST(Simplex, AFoundingIsOutdatedUnlessItsVotersStillVoteAndSurviveAsManyLiars) 
     return cluster[kOne].has_outdated_founding(kNew);
   };
   cluster[kOne].step(kNew, *encode(OwnKey{signer.key()}));
-  EXPECT_FALSE(cluster[kOne].has_outdated_founding(kNew)) << "an earlier release tells none";
+  EXPECT_FALSE(cluster[kOne].has_outdated_founding(kNew)) << "it has told none yet";
   EXPECT_FALSE(is_outdated(kVoters));
   EXPECT_FALSE(is_outdated(kVoters | NodeSet{kNew})) << "a founder comes back";
   EXPECT_TRUE(is_outdated({kOne, kTwo, kThree}));

@@ -169,35 +169,6 @@ TEST(Codec, TheVectorOfEntriesKeepsItsRoom) {
   EXPECT_EQ(entries.data(), room);
 }
 
-TEST(Codec, EachVersionReadsWhatTheOtherWrites) {
-  constexpr MessageVersion kVersions[] = {MessageVersion::kPrevious, MessageVersion::kCurrent};
-  for (const MessageVersion writer : kVersions) {
-    for (const MessageVersion reader : kVersions) {
-      Sample sample(MessageType::kAppend);
-      Bytes bytes(encoded_bytes(sample.message, writer));
-      ASSERT_EQ(encode(sample.message, bytes, writer), bytes.size());
-      EXPECT_EQ(bytes[0], static_cast<std::byte>(writer));
-      std::vector<Entry> entries;
-      Message back;
-      ASSERT_EQ(decode(bytes, entries, back, reader), DecodeResult::kOk);
-      const bool both = writer == MessageVersion::kCurrent && reader == MessageVersion::kCurrent;
-      if (!both) sample.message.known_commit = Index{};
-      expect_same(sample.message, back);
-    }
-  }
-}
-
-TEST(Codec, TheFirstVersionIsWrittenAsItsReleaseWroteIt) {
-  const Sample sample(MessageType::kSnapshot);
-  Bytes first(encoded_bytes(sample.message, MessageVersion::kFirst));
-  encode(sample.message, first, MessageVersion::kFirst);
-  Bytes expected = encoded(sample.message);
-  expected.erase(expected.begin() + 88, expected.begin() + 96);  // known_commit
-  expected[0] = std::byte{1};
-  expected[2] = std::byte{88};
-  EXPECT_EQ(first, expected);
-}
-
 TEST(Codec, WhatANewerVersionAppendsToTheHeaderIsSkipped) {
   const Sample sample(MessageType::kAppend);
   Bytes bytes = encoded(sample.message);

@@ -12,7 +12,6 @@ namespace {
 class MessageSplitterTest : public testing::Test {
  protected:
   using Payload = std::vector<std::byte>;
-  using Reach = MessageSplitter::Reach;
   static constexpr NodeId kHigh{1}, kLow{2};
   static constexpr std::uint32_t kHighBytes = 65'536, kLowBytes = 4'096;
 
@@ -37,20 +36,19 @@ class MessageSplitterTest : public testing::Test {
       byte = static_cast<std::byte>(prng_.next());
     return message;
   }
-  // One round trip, in a millisecond.
+  // One round trip.
   void exchange() {
-    now_ = now_ + milliseconds(1);
-    high_.flush(now_);
+    high_.flush();
     for (Payload& message : std::exchange(down_, {})) {
       if (!MessageSplitter::is_piece(message)) {
         arrived_.push_back(message);
-      } else if (is_released_ || prng_.below(100) < loss_percent_) {
-        ++ignored_;
+      } else if (prng_.below(100) < loss_percent_) {
+        continue;
       } else if (auto whole = low_.receive(kHigh, message)) {
         arrived_.push_back(*whole);
       }
     }
-    low_.flush(now_);
+    low_.flush();
     for (const Payload& message : std::exchange(up_, {}))
       EXPECT_FALSE(high_.receive(kLow, message));
   }
@@ -65,9 +63,7 @@ class MessageSplitterTest : public testing::Test {
   }
 
   Prng prng_{1};
-  Nanos now_;
-  std::uint32_t session_ = 0, loss_percent_ = 0, ignored_ = 0;
-  bool is_released_ = false;
+  std::uint32_t session_ = 0, loss_percent_ = 0;
   std::deque<Payload> down_, up_;
   std::vector<Payload> arrived_;
   MessageSplitter high_{kHighBytes, 7, into(down_)}, low_{kLowBytes, 9, into(up_)};
@@ -77,27 +73,19 @@ TEST_F(MessageSplitterTest, DeliversMessagesOfAllSizesInOrder) {
   std::vector<Payload> sent;
   for (const std::size_t bytes : {4'097, 1, 4'096, 8'160, 8'161, 100, 1'000'000, 65'537}) {
     sent.push_back(random_message(bytes));
-    ASSERT_TRUE(high_.queue(kLow, sent.back(), now_));
+    ASSERT_TRUE(high_.queue(kLow, sent.back()));
   }
   settle();
   EXPECT_TRUE(arrived_ == sent);
   EXPECT_FALSE(high_.has_queue(kLow));
 }
 
-TEST_F(MessageSplitterTest, SaysNothingToAPeerWhoseLinkHasItsOwnLimit) {
-  low_.greet({kHigh}, now_);
-  EXPECT_FALSE(low_.has_unsent());
-  EXPECT_EQ(low_.reach({kHigh}, kLowBytes, now_), Reach::kYes);
-}
-
 TEST_F(MessageSplitterTest, LosesAMessageWithItsPieceAndNeverJoinsTwo) {
-  high_.greet({kLow}, now_);
-  settle();
   loss_percent_ = 30;
   std::vector<Payload> sent;
   for (int i = 0; i < 300; ++i) {
     sent.push_back(random_message(6'000));
-    ASSERT_TRUE(high_.queue(kLow, sent.back(), now_));
+    ASSERT_TRUE(high_.queue(kLow, sent.back()));
   }
   settle();
   EXPECT_GT(arrived_.size(), 100u);
@@ -106,54 +94,21 @@ TEST_F(MessageSplitterTest, LosesAMessageWithItsPieceAndNeverJoinsTwo) {
     EXPECT_TRUE(std::ranges::find(sent, message) != sent.end());
 }
 
-TEST_F(MessageSplitterTest, APeerThatDiesBeforeItsReplyBlocksNoLargeWrite) {
-  EXPECT_EQ(high_.reach({kLow}, 5'000, now_), Reach::kNotKnown);
-  high_.on_link_down(kLow);
-  EXPECT_EQ(high_.reach({kLow}, 5'000, now_ + seconds(5)), Reach::kYes);
-}
-
-TEST_F(MessageSplitterTest, SendsNoPiecesToAReleasedNodeAndSaysWhatCannotReachIt) {
-  is_released_ = true;
-  ASSERT_TRUE(high_.queue(kLow, random_message(5'000), now_));
-  ASSERT_TRUE(high_.queue(kLow, random_message(50), now_));
-  EXPECT_EQ(high_.reach({kLow}, 5'000, now_), Reach::kNotKnown);
-  settle();
-  ASSERT_EQ(arrived_.size(), 1u) << "the small one gets its turn";
-  EXPECT_LE(ignored_, 5u) << "hellos only";
-  EXPECT_EQ(high_.reach({kLow}, kLowBytes + 1, now_), Reach::kNo);
-  EXPECT_EQ(high_.reach({kLow}, kLowBytes, now_), Reach::kYes);
-  EXPECT_FALSE(high_.queue(kLow, random_message(5'000), now_));
-  high_.on_link_down(kLow);
-  EXPECT_EQ(high_.reach({kLow}, 5'000, now_), Reach::kNo) << "it counts as it was";
-
-  is_released_ = false;
-  connect();
-  high_.greet({kLow}, now_);
-  settle();
-  EXPECT_EQ(high_.reach({kLow}, 5'000, now_), Reach::kYes) << "after its upgrade";
-  connect();
-  EXPECT_EQ(high_.reach({kLow}, 5'000, now_), Reach::kNotKnown) << "it may have gone back";
-}
-
-TEST_F(MessageSplitterTest, OneOfFourVotersCannotKeepALargeMessageFromAQuorumButTwoCan) {
-  const raft::NodeSet voters{kHigh, kLow, NodeId{3}, NodeId{4}};
-  high_.on_link_up(NodeId{3}, 1, kHighBytes);
-  high_.on_link_up(NodeId{4}, 1, kHighBytes);
-  EXPECT_NE(high_.reach(voters, 5'000, now_), Reach::kYes);
-  EXPECT_TRUE(high_.reaches_quorum(voters, 3, 5'000, now_));
-  high_.on_link_up(NodeId{4}, 2, kLowBytes);
-  EXPECT_FALSE(high_.reaches_quorum(voters, 3, 5'000, now_));
-  EXPECT_TRUE(high_.reaches_quorum(voters, 3, kLowBytes, now_));
+TEST_F(MessageSplitterTest, AnswersTheHelloOfThePreviousRelease) {
+  EXPECT_FALSE(low_.receive(kHigh, piece({.type = PieceHeader::Type::kHello}, 0)));
+  low_.flush();
+  ASSERT_EQ(up_.size(), 1u);
+  EXPECT_EQ(up_.front(), piece({.type = PieceHeader::Type::kWelcome}, 0));
 }
 
 TEST_F(MessageSplitterTest, BoundsItsQueueAndEmptiesItWithTheLink) {
   high_.limit_queues(3 << 20);
   std::size_t queued = 0;
-  while (queued < 100 && high_.queue(kLow, Payload(1 << 20), now_)) ++queued;
+  while (queued < 100 && high_.queue(kLow, Payload(1 << 20))) ++queued;
   EXPECT_EQ(queued, 3u);
   high_.on_link_down(kLow);
   EXPECT_FALSE(high_.has_unsent());
-  EXPECT_FALSE(high_.queue(kLow, Payload(10), now_));
+  EXPECT_FALSE(high_.queue(kLow, Payload(10)));
 }
 
 TEST_F(MessageSplitterTest, CountsAndDropsMalformedPieces) {

@@ -204,15 +204,11 @@ void ReplicaCluster::isolate(std::uint16_t node) {
   }
 }
 
-bool ReplicaCluster::is_earlier_release(NodeId node) const {
-  return levels_.contains(node.value) && levels_.at(node.value) < machine::kLevelHistory;
-}
-
 void ReplicaCluster::transmit(Flight flight) {
   forward::MessageSplitter& splitter = *nodes_.at(flight.from.value)->splitter;
   if (splits_ &&
       (flight.bytes.size() > splitter.link_bytes_max(flight.to) || splitter.has_queue(flight.to))) {
-    (void)splitter.queue(flight.to, std::move(flight.bytes), now_);
+    (void)splitter.queue(flight.to, std::move(flight.bytes));
   } else {
     launch(std::move(flight));
   }
@@ -261,15 +257,14 @@ void ReplicaCluster::flush_pieces(Node& node) {
       node.splitter->on_link_down(peer->id);
     }
   }
-  node.splitter->flush(now_);
+  node.splitter->flush();
 }
 
 void ReplicaCluster::deliver(Flight flight) {
   if (flight.bytes.size() > lost_above_bytes_) return;
-  if (is_earlier_release(flight.to) && decode_stamped(flight.bytes)) return;
   // In both directions, since such a node would not raise the level beyond its own either.
   for (const NodeId end : {flight.from, flight.to}) {
-    auto message = is_earlier_release(end) ? stream::decode(flight.bytes) : std::nullopt;
+    auto message = levels_.contains(end.value) ? stream::decode(flight.bytes) : std::nullopt;
     if (!message) continue;
     message->level = std::min(message->level, levels_.at(end.value));
     flight.bytes = stream::encode(*message);

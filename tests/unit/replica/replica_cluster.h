@@ -85,8 +85,7 @@ class ReplicaCluster {
     splits_ = splits;
   }
   void lose_messages_above(std::size_t bytes) { lost_above_bytes_ = bytes; }
-  // The node behaves toward its peers as a release of that level: it greets with that level, and
-  // cannot read a stamp.
+  // The node greets its peers as a release of that level.
   void set_release_level(std::uint16_t node, machine::Level level) { levels_[node] = level; }
   // Time moves in such steps. Longer ones make minutes cheap.
   void set_step(Nanos step) { step_ = step; }
@@ -209,7 +208,6 @@ class ReplicaCluster {
 
   Node& add_node(std::uint16_t id);
   bool is_cut(NodeId a, NodeId b) const;
-  bool is_earlier_release(NodeId node) const;
   void transmit(Flight flight);
   void launch(Flight flight);
   void flush_pieces(Node& node);

@@ -82,25 +82,5 @@ TEST_F(Renewals, ALateConfirmationAnswersNoLaterRenewal) {
   EXPECT_TRUE(is_renewed(cluster.told(follower, renewal, kPatience))) << "by its own log";
 }
 
-TEST(RenewalsOfAnEarlierRelease, TheLeaderSendsItNoConfirmation) {
-  ReplicaCluster cluster(3);
-  cluster.set_release_level(3, machine::kLevelJobs);
-  if (cluster.leader() == 3) cluster.replica(3).transfer_leader(NodeId{1});
-  cluster.run_for(milliseconds(500));
-  ASSERT_NE(cluster.leader(), 3);
-  std::set<std::uint16_t> confirmed;
-  cluster.tamper([&confirmed](NodeId, NodeId to, std::vector<std::byte>& bytes) {
-    const auto message = stream::decode(bytes);
-    if (message && message->type == stream::PeerMessage::Type::kRenewed) confirmed.insert(to.value);
-  });
-  const auto lease = cluster.told(1, machine::grant(seconds(3))).answer.value;
-  for (std::uint16_t node = 1; node <= 3; ++node) {
-    const Told told = cluster.told(node, machine::of_lease(machine::Kind::kKeepLease, lease));
-    EXPECT_EQ(told.outcome, RegistryOutcome::kDone);
-    EXPECT_EQ(told.answer.status, machine::Status::kOk);
-  }
-  EXPECT_FALSE(confirmed.contains(3));
-}
-
 }  // namespace
 }  // namespace ringroad::consensus

@@ -42,7 +42,7 @@ TEST(Levels, TheFirstLevelRefusesStreamsAndKeepsItsSnapshot) {
   Driven first;
   const std::size_t bytes = snapshot_of(first.machine()).size();
   EXPECT_EQ(first.apply(declare("t")).status, Status::kUnsupported);
-  EXPECT_EQ(bytes, 184U) << "header and trailer of the first release";
+  EXPECT_EQ(bytes, 184U) << "header and trailer at level 1";
   first.apply(raise_level(2));
   EXPECT_EQ(first.apply(declare("t")).status, Status::kOk);
 }
@@ -116,12 +116,8 @@ TEST_F(StreamIndex, ASmallerLimitKeepsTheNewestEntriesThatFit) {
 TEST_F(StreamIndex, ASmallerLimitCutsASpanOfLevelTwo) {
   apply(declare("t"));
   add("t", 3000);
-  Request smaller;
-  const auto bytes = encoded(declare("t", {.bytes_max = 250'000}));
-  ASSERT_EQ(decode(bytes, kLevelKnown, smaller), Status::kOk);
-  EXPECT_EQ(driven_.machine().state().streams.level_needed(smaller), kLevelLosses);
   apply(raise_level(3));
-  apply(smaller);
+  apply(declare("t", {.bytes_max = 250'000}));
   EXPECT_EQ(find("t")->first, 501U);
   add("t", 10);
   EXPECT_EQ(find("t")->first, 511U);

@@ -66,8 +66,7 @@ TEST_F(Overload, MassExpiryDoesNotWaitForTheUsualClock) {
                      seconds(2));
 }
 
-// Programs of release 0.4.0 take any kOk as the end.
-TEST_F(Overload, ALargeAcknowledgementIsAnsweredWhenAllOfItIsDone) {
+TEST_F(Overload, ALargeAcknowledgementIsDoneInSteps) {
   const machine::Bytes topic = machine::bytes_of("t/t"), name = machine::bytes_of("g");
   const auto group = [&] {
     const machine::Streams& streams = first().state().streams;
@@ -90,14 +89,14 @@ TEST_F(Overload, ALargeAcknowledgementIsAnsweredWhenAllOfItIsDone) {
       {.kind = machine::Kind::kAcknowledge, .key = topic, .end = name}};
   for (const std::uint64_t position : {1U, 10'000U, 19'990U})
     machine::append_item(machine::Settlement{.position = position}, acknowledgement.value);
-  const std::uint64_t session = cluster_.told(1, machine::open_session(seconds(99))).answer.value;
-  const std::uint64_t work = first().work();
-  for (const char* attempt : {"first", "repeat"}) {
-    const Told told = cluster_.told(1, machine::numbered(acknowledgement, session, 1));
-    EXPECT_TRUE(is_ok(told) && !told.answer.more) << attempt;
-    EXPECT_EQ(group().pending, 10U) << attempt;
+  int steps = 0;
+  for (bool has_more = true; has_more && steps < 100; ++steps) {
+    const Told told = cluster_.told(1, acknowledgement);
+    ASSERT_TRUE(is_ok(told));
+    has_more = told.answer.more;
   }
-  EXPECT_GT(first().work() - work, 2 * machine::kBatchWork);
+  EXPECT_EQ(group().pending, 10U);
+  EXPECT_GT(steps, 2);
 }
 
 TEST_F(Overload, OneProgramsWatchesAndLeasesLeaveSomeToAnother) {

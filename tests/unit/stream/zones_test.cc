@@ -31,7 +31,7 @@ std::size_t zones_covered(NodeSet nodes, const Zones& zones) {
   return covered.size();
 }
 
-// As in release 0.4.0.
+// Stored streams lie on these nodes.
 NodeSet released_keepers(NodeSet members, machine::StreamId stream, std::uint8_t copies) {
   std::map<std::uint64_t, NodeId> ranked;
   for (const NodeId id : members) ranked[Prng(stream.value << 8 | id.value).next()] = id;
