@@ -2,6 +2,10 @@
 test('compat-headers', find_program('headers_test.py'),
   args: [' '.join(meson.get_compiler('c').cmd_array()), ' '.join(cxx.cmd_array())],
   suite: 'e2e', protocol: 'tap')
+replay_exe = executable('replay', 'replay.cc', dependencies: consensus_lcore_dep,
+  override_options: cold_options)
+test('compat-replay', find_program('replay_test.py'), args: ['--build', meson.project_build_root()],
+  depends: replay_exe, suite: 'e2e', protocol: 'tap')
 # Python cannot load a sanitized library.
 if get_option('sanitize') == 'none' and not get_option('fuzz')
   test('compat-releases', find_program('compat_test.py'),
