@@ -11,7 +11,7 @@ coroutine_args = cxx.get_id() == 'gcc' ? ['-Wno-mismatched-new-delete'] : []
 control_core_lib = static_library('ringroad_control_core',
   'core/balance_model.cc', 'core/balance_news.cc', 'core/balancer.cc',
   'core/beacon.cc', 'core/certificate_facts.cc', 'core/consensus_trouble.cc',
-  'core/earlier_releases.cc', 'core/gossip.cc', 'core/gossip_message.cc',
+  'core/gossip.cc', 'core/gossip_message.cc',
   'core/handshake_stream.cc', 'core/leader_choice.cc', 'core/membership_policy.cc',
   'core/node_record.cc', 'core/node_table.cc', 'core/partition.cc', 'core/peer_book.cc',
   'core/phi_accrual.cc', 'core/problems.cc', 'core/rates.cc', 'core/trace_book.cc',
@@ -26,7 +26,6 @@ control_core_lib = static_library('ringroad_control_core',
 control_core_dep = declare_dependency(link_with: control_core_lib,
   dependencies: [base_dep, net_dep, absl_status_dep])
 
-absl_time_dep = dependency('absl_time', include_type: 'system')
 
 # Certificates, and handshakes between control processes.
 ssl_dep = dependency('libssl', version: '>=3.0', include_type: 'system')

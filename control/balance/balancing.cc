@@ -110,7 +110,7 @@ void Balancing::read(const NodeTable& table, Nanos now, std::int64_t wall_clock_
     const std::optional<BalanceNews>& news = entry.record.balance;
     if (!news || entry.node == table.self()) continue;
     const bool was_read = std::exchange(read_[entry.node.value - 1u], entry.told) == entry.told;
-    if (was_read && !entry.is_earlier_release) continue;
+    if (was_read) continue;
     if (balancer_.is_member(entry.node)) {
       balancer_.set_load(entry.node, news->load);
       balancer_.set_region(entry.node, news->region);

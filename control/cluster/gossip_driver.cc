@@ -13,10 +13,6 @@ namespace ringroad::control {
 namespace {
 
 static_assert(kGossipBytesMax <= host::kControlPayloadMax);
-static_assert(EarlierReleases::kControlType == host::kSystemControl &&
-              EarlierReleases::kAuditType == host::kSystemAudit &&
-              EarlierReleases::kBalanceType == host::kSystemBalance &&
-              EarlierReleases::kSwimType == host::kSystemGossip);
 
 // A dataplane that has just begun has no links yet.
 constexpr Nanos kLinksComeWithin = seconds(5);
@@ -81,7 +77,6 @@ GossipDriver::GossipDriver(asio::io_context& loop, DataplaneChannel& channel, No
       timer_(loop),
       gossip_(state.table(), random_seed(), state.config().discovery.gossip.timers(),
               monotonic_now()),
-      earlier_(state.table(), gossip_.instance()),
       latest_(monotonic_now()) {}
 
 void GossipDriver::publish() {
@@ -98,16 +93,12 @@ void GossipDriver::publish() {
 
 bool GossipDriver::on_message(NodeId from, std::uint32_t type, std::span<const std::byte> bytes,
                               Nanos came) {
+  if (type != host::kSystemControl) return false;
   // A process that was halted has not heard anything meanwhile.
   const Nanos read = monotonic_now();
   const Nanos now = latest_ =
       std::clamp(came, std::max(latest_, read - gossip_.tick_interval()), read);
-  const bool is_read = (type == host::kSystemControl && gossip_.on_message(from, bytes, now)) ||
-                       earlier_.on_message(from, type, bytes, now);
-  for (const auto& answer : earlier_.poll()) {
-    if (is_running_) send(answer.to, answer.type, answer.bytes);
-  }
-  if (!is_read && type != host::kSystemControl && type != host::kSystemGossip) return false;
+  const bool is_read = gossip_.on_message(from, bytes, now);
   ++totals_.received;
   if (!is_read) ++totals_.malformed;
   return is_read;
@@ -118,7 +109,6 @@ void GossipDriver::stop() {
   timer_.cancel();
   if (!std::exchange(is_running_, false)) return;
   gossip_.leave();
-  earlier_.leave(state_.links_up());
   tick();
 }
 
@@ -144,19 +134,16 @@ void GossipDriver::tick() {
   const std::uint64_t links = state_.links_up();
   channel_.collect(is_running_ && std::popcount(links) >= kLinksToDoze);
   const Nanos now = latest_ = monotonic_now();
-  const std::uint64_t vouched_for = earlier_.vouched_for(state_.report().dead_after, now);
-  const Gossip::Output output = gossip_.tick(now, links, vouched_for);
+  const Gossip::Output output = gossip_.tick(now, links);
   channel_.together([&] {
-    for (const auto& each : output.messages) send(each.to, host::kSystemControl, each.bytes);
+    for (const auto& each : output.messages) send(each.to, each.bytes);
   });
-  if (!is_stopped_) earlier_.tick(now, links);
-  for (const auto& message : earlier_.poll()) send(message.to, message.type, message.bytes);
   for (const GossipEvent& event : output.events) tell(event);
 }
 
 // A message that finds no room is lost; the next one replaces it.
-void GossipDriver::send(NodeId to, std::uint32_t type, std::span<const std::byte> bytes) {
-  if (!channel_.send(to, type, bytes)) return;
+void GossipDriver::send(NodeId to, std::span<const std::byte> bytes) {
+  if (!channel_.send(to, host::kSystemControl, bytes)) return;
   ++totals_.sent;
   totals_.bytes_sent += bytes.size();
 }

@@ -1,5 +1,5 @@
 // Runs gossip (core/gossip.h) on the links that are up: calls it in time, sends its messages, and
-// writes what happened to members to the log. Peers of earlier releases get their own messages.
+// writes what happened to members to the log.
 //
 // It stands still while no dataplane moves: then nobody can be heard, and nobody is blamed for it.
 //
@@ -13,7 +13,6 @@
 #include "asio/io_context.hpp"
 #include "asio/steady_timer.hpp"
 #include "control/base/log.h"
-#include "control/core/earlier_releases.h"
 #include "control/core/gossip.h"
 #include "control/process/dataplane_channel.h"
 #include "control/state/node_model.h"
@@ -40,7 +39,7 @@ class GossipDriver {
   bool can_hear(Nanos now) const;
   void wait();
   void tick();
-  void send(NodeId to, std::uint32_t type, std::span<const std::byte> bytes);
+  void send(NodeId to, std::span<const std::byte> bytes);
   void tell(const GossipEvent& event);
 
   DataplaneChannel& channel_;
@@ -48,7 +47,6 @@ class GossipDriver {
   Log& log_;
   asio::steady_timer timer_;
   Gossip gossip_;
-  EarlierReleases earlier_;
   Nanos latest_;  // time that gossip was told
   bool is_running_ = false, is_stopped_ = false;
   GossipTotals totals_;      // but for members and health

@@ -30,9 +30,9 @@ std::uint64_t PartitionWatch::hears(const NodeModel& state, Nanos now) {
     link.frames = frames;
     if (row.state != LinkState::kUp) {
       link.silence = {};
-      // Without a common secret there is no link, however well the network works.
+      // A refused peer has no link, however well the network works.
       const bool is_heard = link.heard && now - *link.heard < kHeardLately;
-      if (is_heard && !state.lacks_secret(row)) nodes |= node_bit(row.peer);
+      if (is_heard && !state.is_refused(row)) nodes |= node_bit(row.peer);
       continue;
     }
     // Without a new frame, the rounded time would look like one.

@@ -31,7 +31,6 @@ class ImpactCheck {
   std::vector<std::string> run() && {
     check_log();
     check_name();
-    check_message_size();
     check_encryption();
     check_own_endpoint();
     check_peers();
@@ -104,16 +103,6 @@ class ImpactCheck {
     };
     refuse_for_links(peers_where(needs_name), "/cluster/name",
                      "handshakes and discovery need the same name at both ends", kChangeAllAtOnce);
-  }
-
-  void check_message_size() {
-    if (facts_.earlier_members == 0 ||
-        wanted_.limits.message_bytes_max == running_.limits.message_bytes_max) {
-      return;
-    }
-    refuse("/limits/message_bytes_max",
-           "members up to release 0.4.0 need the same limit on all nodes",
-           absl::StrCat("first upgrade ", describe_nodes(facts_.earlier_members)));
   }
 
   // The peers' accept_plain is not known here. This node's own stands in for it.

@@ -21,11 +21,10 @@ struct ClusterFacts {
     Nanos round_trip;                 // the smallest one
     bool lacks_post_quantum = false;  // its latest key exchange is known to be a classic one
   };
-  std::vector<Link> links;            // that are up
-  bool is_voter = false;              // and consensus runs on this node
-  std::uint64_t voters = 0;           // empty on a node without consensus
-  std::uint64_t quorum = 0;           // a count of voters
-  std::uint64_t earlier_members = 0;  // that run a release up to 0.4.0
+  std::vector<Link> links;   // that are up
+  bool is_voter = false;     // and consensus runs on this node
+  std::uint64_t voters = 0;  // empty on a node without consensus
+  std::uint64_t quorum = 0;  // a count of voters
 };
 
 // A configuration, and the peers that it gives the node, listed or discovered.

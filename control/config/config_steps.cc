@@ -32,11 +32,6 @@ host::ControlCommand command_of(const ConfigStep& step) {
   return command;
 }
 
-bool runs_release_up_to_0_4(const NodeEntry& node) {
-  const std::string& version = node.record.identity.version;
-  return version.starts_with("0.") && version.size() > 3 && version[2] <= '4' && version[3] == '.';
-}
-
 }  // namespace
 
 ClusterFacts DataplaneStepper::cluster() const {
@@ -64,8 +59,6 @@ ClusterFacts DataplaneStepper::cluster() const {
   });
   facts.voters =
       consensus.byzantine.is_on ? consensus.byzantine.voters : consensus.members & ~learners;
-  facts.earlier_members =
-      (facts.voters | consensus.members) & table.mask_of(runs_release_up_to_0_4);
   facts.quorum =
       consensus.byzantine.is_on ? consensus.byzantine.quorum : std::popcount(facts.voters) / 2 + 1;
   return facts;

@@ -47,7 +47,7 @@ struct BalanceNews {
 // So many orders fit a field. If there are more, they take turns.
 inline constexpr std::size_t kOrdersToldMax = 12;
 
-std::vector<std::byte> encode(const BalanceNews& news);
+std::vector<std::byte> encode(BalanceNews news);
 // Nothing when it is none of a version we know.
 std::optional<BalanceNews> decode_balance_news(std::span<const std::byte> bytes);
 

@@ -17,7 +17,7 @@ struct ClockSkew {
 };
 
 // Compares each clock with the largest group that agrees; among equals, that of the lowest id. So
-// all nodes report the same. Earlier releases tell no clock, and are left out.
+// all nodes report the same. A node whose record has no clock is left out.
 std::vector<ClockSkew> find_clock_skews(const NodeTable& table, Nanos now);
 
 }  // namespace ringroad::control

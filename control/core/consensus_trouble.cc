@@ -67,10 +67,6 @@ std::string broken_reason(const ConsensusCounts::Agreement& agreement) {
   if (const std::uint64_t nodes = agreement.state_differs_from | agreement.streams_differ_from) {
     return absl::StrCat("its data differs from that of ", describe_nodes(nodes));
   }
-  if (agreement.of_earlier_release != 0) {
-    return absl::StrCat("a release before 0.5.0 runs on ",
-                        describe_nodes(agreement.of_earlier_release));
-  }
   return "its writes do not commit";
 }
 

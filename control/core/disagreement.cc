@@ -91,7 +91,6 @@ class DisagreementFinder {
   std::vector<Disagreement> find(std::uint64_t leaders,
                                  std::span<const std::string_view> settings) {
     find_histories();
-    find_earlier_releases();
     find_leaders(leaders);
     find_differences(kStateDiffers, "its replicated state differs from that of ",
                      reported(entries_, &Agreement::state_differs_from),
@@ -143,15 +142,6 @@ class DisagreementFinder {
           "remove it and add it as a new member instead");
       found_.push_back(std::move(found));
     }
-  }
-
-  void find_earlier_releases() {
-    for_each_node(reported_by_any(&Agreement::of_earlier_release), [&](NodeId node) {
-      found_.push_back({.kind = kEarlierRelease,
-                        .nodes = node_bit(node),
-                        .text = "it runs a release before 0.5.0, which cannot follow this "
-                                "cluster's history; fix: upgrade it, and restart it"});
-    });
   }
 
   void find_leaders(std::uint64_t leaders) {

@@ -20,7 +20,6 @@ namespace ringroad::control {
 
 enum class DisagreementKind : std::uint8_t {
   kOtherHistory,
-  kEarlierRelease,
   kTwoLeaders,
   kStateDiffers,
   kStreamsDiffer,
@@ -28,9 +27,9 @@ enum class DisagreementKind : std::uint8_t {
   kSettingsDiffer,
 };
 // The names of these problems in JSON, and in the metric dist_problem.
-inline constexpr std::array kDisagreementNames = {
-    "other_history",  "earlier_release", "two_leaders",    "state_differs",
-    "streams_differ", "commit_stalled",  "settings_differ"};
+inline constexpr std::array kDisagreementNames = {"other_history",  "two_leaders",
+                                                  "state_differs",  "streams_differ",
+                                                  "commit_stalled", "settings_differ"};
 
 struct Disagreement {
   DisagreementKind kind = DisagreementKind::kOtherHistory;

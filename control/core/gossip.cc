@@ -63,12 +63,8 @@ void Gossip::leave() {
 
 void Gossip::set_round_trip(Nanos round_trip) { round_trip_ = std::min(round_trip, kRoundTripMax); }
 
-Nanos Gossip::interval_of(const NodeEntry& entry) const {
-  return entry.is_earlier_release ? kRecordInterval : interval_;
-}
-
 Nanos Gossip::due_of(const NodeEntry& entry) const {
-  return std::max(entry.told + interval_of(entry), peer_of(entry.node).excused_until);
+  return std::max(entry.told + interval_, peer_of(entry.node).excused_until);
 }
 
 // ---- records that come ----
@@ -89,7 +85,7 @@ bool Gossip::take(NodeId from, const GossipRecord& record, Nanos now) {
   Peer& peer = peer_of(record.node);
   const bool is_direct = record.node == from;
   const Nanos sent = is_direct ? now : now - record.age;
-  const bool is_overdue = now - entry.told >= interval_of(entry) + timers_.ping_timeout / 2;
+  const bool is_overdue = now - entry.told >= interval_ + timers_.ping_timeout / 2;
   const bool is_lacking = entry.told_by == kNoNode || (is_overdue && sent > entry.told);
   const bool counts = is_direct || (is_lacking && record.node != table_.self());
   if (!counts)
@@ -99,7 +95,7 @@ bool Gossip::take(NodeId from, const GossipRecord& record, Nanos now) {
 
   Run& run = is_held ? peer.run : peer.other;
   std::optional<NodeRecord> decoded;
-  if (!is_held || entry.is_earlier_release || !std::ranges::equal(record.fields, run.fields)) {
+  if (!is_held || !std::ranges::equal(record.fields, run.fields)) {
     decoded = decode_record(record.node, record.fields);
     if (!decoded) return false;
     if (run.instance != record.instance) run = {.instance = record.instance, .first = sent};
@@ -119,7 +115,6 @@ bool Gossip::take(NodeId from, const GossipRecord& record, Nanos now) {
   if (decoded) entry.record = *std::move(decoded);
   entry.told = sent;
   entry.told_by = from;
-  entry.is_earlier_release = false;
   return true;
 }
 
@@ -138,7 +133,7 @@ bool Gossip::is_news(const GossipRecord& record, bool is_direct) const {
 
 // ---- a tick ----
 
-Gossip::Output Gossip::tick(Nanos now, std::uint64_t links, std::uint64_t vouched_for) {
+Gossip::Output Gossip::tick(Nanos now, std::uint64_t links) {
   Run& own = peer_of(table_.self()).run;
   ++own.version;
   own.latest = now;
@@ -149,7 +144,7 @@ Gossip::Output Gossip::tick(Nanos now, std::uint64_t links, std::uint64_t vouche
   update(table_.own(), MemberState::kAlive, now, output);
   for (NodeEntry& entry : table_.entries()) {
     if (entry.told_by == kNoNode || entry.node == table_.self()) continue;
-    update(entry, judge(entry, seen, vouched_for, now), now, output);
+    update(entry, judge(entry, seen, now), now, output);
     maybe_ask_for(entry, seen, now);
   }
   maybe_begin_round(seen, links, now);
@@ -162,15 +157,12 @@ Gossip::Survey Gossip::survey(Nanos now) const {
   for (const NodeEntry& entry : table_.entries()) {
     if (entry.told_by == kNoNode && !entry.member) continue;
     const Peer& peer = peer_of(entry.node);
-    if (entry.member == MemberState::kAlive && !entry.is_earlier_release) {
-      survey.digest += peer.run.instance.value;
-    }
+    if (entry.member == MemberState::kAlive) survey.digest += peer.run.instance.value;
     if (entry.duplicate) survey.digest += peer.other.instance.value;
     if (entry.node == table_.self()) continue;
     const std::uint64_t bit = node_bit(entry.node);
     if (entry.lives()) survey.living |= bit;
     if (entry.is_direct()) survey.heard = std::max(survey.heard, entry.told);
-    if (entry.is_earlier_release) continue;
     if (entry.lives() && entry.is_direct()) survey.askable |= bit;
     const Nanos age = now - entry.told;
     if (age < interval_ || (age < kLastRecordLasts && entry.record.has_left)) survey.recent |= bit;
@@ -189,16 +181,16 @@ void Gossip::excuse(const Survey& survey, Nanos now) {
   has_slept_ |= slept > timers_.ping_timeout;
   for_each_node(survey.living, [&](NodeId node) {
     const NodeEntry& entry = table_.at(node);
-    const Nanos due = std::min(due_of(entry) + std::max(slept, Nanos{}), now + interval_of(entry));
+    const Nanos due = std::min(due_of(entry) + std::max(slept, Nanos{}), now + interval_);
     peer_of(node).excused_until = was_deaf ? std::max(due, now) : due;
   });
 }
 
 // That a node leaves is believed at once of the node itself only.
 std::optional<MemberState> Gossip::judge(const NodeEntry& entry, const Survey& survey,
-                                         std::uint64_t vouched_for, Nanos now) const {
+                                         Nanos now) const {
   const Nanos suspect_after = timers_.probe_interval + round_trip_ * 2;
-  const bool is_recent = now - entry.told < interval_of(entry) + suspect_after;
+  const bool is_recent = now - entry.told < interval_ + suspect_after;
   const Nanos due = due_of(entry), late = now - due;
   if (is_recent && !entry.record.has_left) return MemberState::kAlive;
   if (entry.is_direct() && entry.record.has_left) return MemberState::kLeft;
@@ -206,10 +198,8 @@ std::optional<MemberState> Gossip::judge(const NodeEntry& entry, const Survey& s
   const bool doubts_itself = survey.heard <= due + answer_timeout() &&
                              std::popcount(survey.living) >= kOthersMin &&
                              late < timers_.suspicion_max * kDeafSuspicionsMax;
-  if (late < answer_timeout() + timers_.suspicion_min || doubts_itself ||
-      has_node(vouched_for, entry.node)) {
+  if (late < answer_timeout() + timers_.suspicion_min || doubts_itself)
     return MemberState::kSuspect;
-  }
   return entry.record.has_left ? MemberState::kLeft : MemberState::kFailed;
 }
 
@@ -250,7 +240,7 @@ void Gossip::maybe_ask_for(const NodeEntry& entry, const Survey& survey, Nanos n
   Nanos& asked = peer_of(entry.node).asked;
   const Nanos overdue = entry.told + interval_ + timers_.ping_timeout / 2;
   const bool is_first = asked < overdue;
-  if (!entry.lives() || entry.is_earlier_release || now < overdue) return;
+  if (!entry.lives() || now < overdue) return;
   if (!is_first && now - asked < timers_.ping_timeout) return;
   asked = now;
   const std::uint64_t again =

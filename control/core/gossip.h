@@ -63,9 +63,8 @@ class Gossip {
   void leave();
   // `from` is whom the link proved to be the sender. False: the message is malformed.
   bool on_message(NodeId from, std::span<const std::byte> bytes, Nanos now);
-  // Every tick_interval(). Masks of node_bit(): the peers with a link, and nodes that are known to
-  // live though no record of them can come. These don't fail.
-  Output tick(Nanos now, std::uint64_t links, std::uint64_t vouched_for = 0);
+  // Every tick_interval(). `links` has the node_bit() of each peer with a link.
+  Output tick(Nanos now, std::uint64_t links);
 
   // The longest round trip of this node's links. The timers grow by it, up to a limit.
   void set_round_trip(Nanos round_trip);
@@ -104,7 +103,6 @@ class Gossip {
 
   Peer& peer_of(NodeId node) { return peers_[node.value - 1u]; }
   const Peer& peer_of(NodeId node) const { return peers_[node.value - 1u]; }
-  Nanos interval_of(const NodeEntry& entry) const;
   Nanos due_of(const NodeEntry& entry) const;
   Nanos answer_timeout() const { return timers_.ping_timeout + round_trip_; }
 
@@ -113,8 +111,7 @@ class Gossip {
 
   Survey survey(Nanos now) const;
   void excuse(const Survey& survey, Nanos now);
-  std::optional<MemberState> judge(const NodeEntry& entry, const Survey& survey,
-                                   std::uint64_t vouched_for, Nanos now) const;
+  std::optional<MemberState> judge(const NodeEntry& entry, const Survey& survey, Nanos now) const;
   void update(NodeEntry& entry, std::optional<MemberState> state, Nanos now, Output& output);
   void choose_helpers(const Survey& survey, Nanos now);
   void maybe_ask_for(const NodeEntry& entry, const Survey& survey, Nanos now);

@@ -2,31 +2,35 @@
 
 #include <algorithm>
 
-#include "dataplane/base/byte_order.h"
-#include "dataplane/base/check.h"
+#include "dataplane/base/coder.h"
 
 namespace ringroad::control {
+namespace {
+
+template <typename C, Coded<HandshakeHeader> H>
+void code(C& c, H& header) {
+  for (auto* number : {&header.handshake, &header.offset, &header.received}) c.number(*number);
+  code_enum(c, header.kind, static_cast<std::size_t>(HandshakeFrame::kCount));
+  c.zeros(3);
+}
+
+}  // namespace
 
 std::optional<HandshakeHeader> read_handshake_header(std::span<const std::byte> frame) {
-  if (frame.size() < kHandshakeHeader || frame.size() > kHandshakeFrameMax) return {};
-  const auto kind = load_le<std::uint16_t>(frame.data() + 12);
-  const auto reserved = load_le<std::uint16_t>(frame.data() + 14);
-  if (kind >= static_cast<std::uint16_t>(HandshakeFrame::kCount) || reserved != 0) return {};
-  return HandshakeHeader{.handshake = load_le<std::uint32_t>(frame.data()),
-                         .offset = load_le<std::uint32_t>(frame.data() + 4),
-                         .received = load_le<std::uint32_t>(frame.data() + 8),
-                         .kind = static_cast<HandshakeFrame>(kind)};
+  HandshakeHeader header;
+  Reader reader(frame);
+  code(reader, header);
+  if (reader.wrong() != Wrong::kNothing || frame.size() > kHandshakeFrameMax) return {};
+  return header;
 }
 
 std::vector<std::byte> handshake_frame(const HandshakeHeader& header,
                                        std::span<const std::byte> payload) {
   RR_CHECK(payload.size() <= kHandshakeFrameMax - kHandshakeHeader);
   std::vector<std::byte> frame(kHandshakeHeader + payload.size());
-  store_le(frame.data(), header.handshake);
-  store_le(frame.data() + 4, header.offset);
-  store_le(frame.data() + 8, header.received);
-  store_le(frame.data() + 12, static_cast<std::uint16_t>(header.kind));
-  std::ranges::copy(payload, frame.begin() + kHandshakeHeader);
+  Writer writer(frame);
+  code(writer, header);
+  writer.bytes(payload);
   return frame;
 }
 

@@ -25,20 +25,20 @@ class LinkFinder : ProblemFinder {
 
   void find_own(NodeId self) {
     const auto is_up = [](const LocalFacts::Link& link) { return link.up; };
-    const auto is_explained = [](const LocalFacts::Link& link) { return !link.no_secret.empty(); };
+    const auto is_explained = [](const LocalFacts::Link& link) { return !link.refusal.empty(); };
     const bool is_alone = local_.links.size() > 1 && std::ranges::none_of(local_.links, is_up) &&
                           std::ranges::none_of(local_.links, is_explained);
     if (is_alone) alone(self);
     const bool is_cut_off = !is_alone && has_partition();
     if (is_cut_off) partition(self);
     for (const LocalFacts::Link& link : local_.links) {
-      const bool is_told = is_cut_off && link.no_secret.empty() &&
-                           (local_.network.lost() & node_bit(link.peer)) != 0;
+      const bool is_told =
+          is_cut_off && link.refusal.empty() && (local_.network.lost() & node_bit(link.peer)) != 0;
       if (!link.up && !is_alone && !is_told) {
-        if (link.no_secret.empty() && is_down(link.peer)) {
+        if (link.refusal.empty() && is_down(link.peer)) {
           node_down(link.peer, now_ - link.since);
         } else {
-          link_down(self, link.peer, now_ - link.since, link.no_secret);
+          link_down(self, link.peer, now_ - link.since, link.refusal);
         }
       }
       if (link.up && link.is_plain) plain(self, link.peer);
@@ -188,7 +188,7 @@ class LinkFinder : ProblemFinder {
     std::string text = absl::StrFormat("link to node %d is down", peer.value);
     if (age) absl::StrAppend(&text, " for ", describe_age(*age));
     if (!reason.empty()) {
-      // The peer is there: it is the certificates that need somebody.
+      // The peer is there: it is its certificates or its release that need somebody.
       add(kWrong, kLink, node, peer, absl::StrCat(text, ": ", reason), {show_link(node, peer)});
       return;
     }

@@ -161,9 +161,10 @@ void code(C& c, A& agreement) {
   code_flag(c, agreement.awaits_history);
   code_enum(c, agreement.stop_cause, 256);
   code_time(c, agreement.commit_waits_for, milliseconds(1));
-  for (auto* nodes :
-       {&agreement.of_other_history, &agreement.of_earlier_release, &agreement.state_differs_from,
-        &agreement.state_equals, &agreement.streams_differ_from, &agreement.lasting_leaders}) {
+  c.number(agreement.of_other_history);
+  c.reserved(8);
+  for (auto* nodes : {&agreement.state_differs_from, &agreement.state_equals,
+                      &agreement.streams_differ_from, &agreement.lasting_leaders}) {
     c.number(*nodes);
   }
 }
@@ -266,22 +267,18 @@ std::vector<std::byte> encode(const NodeRecord& record) {
   return fields;
 }
 
-bool for_each_field(std::span<const std::byte> fields,
-                    const std::function<void(Field, std::span<const std::byte>)>& take) {
-  while (fields.size() >= 2) {
-    const auto size = std::to_integer<std::size_t>(fields[1]);
-    if (size > fields.size() - 2) break;
-    take(Field{std::to_integer<std::uint8_t>(fields[0])}, fields.subspan(2, size));
-    fields = fields.subspan(2 + size);
+std::optional<NodeRecord> decode_record(NodeId node, std::span<const std::byte> fields) {
+  NodeRecord record;
+  for (Reader reader(fields); !reader.rest().empty();) {
+    std::uint8_t field = 0, size = 0;
+    reader.number(field);
+    reader.number(size);
+    const std::span<const std::byte> value = reader.take(size);
+    if (reader.wrong() != Wrong::kNothing) return std::nullopt;
+    for_each_member(record, [&](Field known, auto& member) {
+      if (known == Field{field}) read_member(value, member);
+    });
   }
-  return fields.empty();
-}
-
-bool read_field(NodeId node, Field field, std::span<const std::byte> value, NodeRecord& record) {
-  bool is_read = false;
-  for_each_member(record, [&](Field known, auto& member) {
-    if (known == field) is_read = read_member(value, member);
-  });
   // No node has a link to itself.
   record.hears &= ~node_bit(node);
   record.silent_paths &= ~node_bit(node);
@@ -290,13 +287,6 @@ bool read_field(NodeId node, Field field, std::span<const std::byte> value, Node
     record.summary->links_up &= ~node_bit(node);
     record.summary->links_waiting &= ~node_bit(node);
   }
-  return is_read;
-}
-
-std::optional<NodeRecord> decode_record(NodeId node, std::span<const std::byte> fields) {
-  NodeRecord record;
-  const auto read = [&](Field field, auto value) { read_field(node, field, value, record); };
-  if (!for_each_field(fields, read)) return std::nullopt;
   return record;
 }
 

@@ -10,7 +10,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -25,7 +24,7 @@
 
 namespace ringroad::control {
 
-// Earlier releases read these values too (earlier_releases.h), so their layouts stay.
+// The previous release reads these values too, so their layouts stay.
 enum class Field : std::uint8_t {
   kName = 1,
   kZone,
@@ -111,7 +110,7 @@ struct NodeRecord {
   // While it is broken, or consensus has stopped. Without `history` and `digests_compared`.
   std::optional<ConsensusCounts::Agreement> agreement;
   SettingValues settings;
-  // 0: not known, as from release 0.4.0. 1: it cannot sign certificates. Otherwise it can, and this
+  // 0: not known yet. 1: it cannot sign certificates. Otherwise it can, and this
   // is 2 plus the number of authorities above its own.
   std::uint8_t issuer = 0;
   std::uint32_t clock_seconds = 0;  // its time of day, since 1970
@@ -130,11 +129,5 @@ bool is_label(std::string_view text);
 std::vector<std::byte> encode(const NodeRecord& record);
 // Nothing if a field is cut off.
 std::optional<NodeRecord> decode_record(NodeId node, std::span<const std::byte> fields);
-
-// False if a field is cut off.
-bool for_each_field(std::span<const std::byte> fields,
-                    const std::function<void(Field, std::span<const std::byte> value)>& take);
-// Into the record of `node`. False, and nothing changes, if it is not known or out of range.
-bool read_field(NodeId node, Field field, std::span<const std::byte> value, NodeRecord& record);
 
 }  // namespace ringroad::control

@@ -44,7 +44,6 @@ struct NodeEntry {
 
   NodeId told_by;  // who sent the record: the node itself, or a peer; kNoNode: none came
   Nanos told;      // when the node itself sent it
-  bool is_earlier_release = false;    // its record is made of other messages (earlier_releases.h)
   std::optional<MemberState> member;  // nothing: it was never heard of
   Nanos member_since;
   std::optional<MemberEndpoint> duplicate;  // of a second live machine whose records have this id

@@ -290,8 +290,8 @@ class Finder : ProblemFinder {
     for (const NodeEntry& node : table_.nodes()) {
       const auto& summary = node.record.summary;
       if (!has_node(local_.members, node.node) || node.node == self || !node.link_up ||
-          node.is_earlier_release || !node.is_fresh(now_) || !summary ||
-          summary->consensus != ConsensusPart::kNone || summary->uptime < kStartTime) {
+          !node.is_fresh(now_) || !summary || summary->consensus != ConsensusPart::kNone ||
+          summary->uptime < kStartTime) {
         continue;
       }
       add(kWarning, kNode, node.node, kNoNode,

@@ -95,7 +95,7 @@ struct LocalFacts {
     NodeId peer;
     bool up = false;
     Nanos since;
-    std::string no_secret;  // why the two ends have none in common; empty: not known, or they have
+    std::string refusal;    // why the two ends refuse each other; empty: not known, or they do not
     bool is_plain = false;  // though this node encrypts
     // A queue whose messages wait for the peer's credit, over more than one look.
     bool waiting = false;

@@ -90,6 +90,7 @@ Json status_json(const ConsensusReport& s) {
               {"role", kRoles[s.role % std::size(kRoles)]},
               {"leader_id", node_or_null(s.leader)},
               {"term", s.term},
+              {"level", s.level},
               {"commit_index", s.commit},
               {"applied_index", s.applied},
               {"first_index", s.first},
@@ -140,13 +141,12 @@ Json status_json(const ConsensusReport& s) {
               {"smallest_member_id", nullptr}};
 }
 
-// How full the replicated state is. Null: the dataplane is of an earlier release.
+// How full the replicated state is.
 void add_room(const ConsensusReport& report, Json& result) {
   using Room = ConsensusReport::Room;
   const auto add = [&result](const char* used_key, const char* most_key, const Room& room) {
-    const bool is_known = room.most > 0;
-    if (used_key != nullptr) result[used_key] = is_known ? Json(room.used) : Json(nullptr);
-    result[most_key] = is_known ? Json(room.most) : Json(nullptr);
+    if (used_key != nullptr) result[used_key] = room.used;
+    result[most_key] = room.most;
   };
   add(nullptr, "keys_max", report.keys_room);
   add("registry_bytes", "registry_bytes_max", report.bytes_room);

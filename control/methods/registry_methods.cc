@@ -359,8 +359,7 @@ Result revoke_lease(RegistryCall& call, const Json& params) {
   return change_lease(call, params, Kind::kRevokeLease, "revoke");
 }
 
-// What was granted by an earlier release has no holder, and a program that was never here has no
-// name.
+// A stored lease may have no holder, and a program that was never here has no name.
 Json hold_json(const machine::HoldItem& item, bool is_lease,
                const std::map<std::uint32_t, std::string>& names) {
   const auto in_seconds = [](Nanos time) {

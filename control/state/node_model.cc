@@ -19,6 +19,7 @@
 #include "control/state/settings.h"
 #include "control/state/zones.h"
 #include "dataplane/config/shared_settings.h"
+#include "dataplane/core/outdated_peer.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::control {
@@ -427,9 +428,7 @@ Summary NodeModel::summary(Nanos now) const {
   summary.problems |= consensus_.trouble().problems;
   if (!known_.certificate.is_fine()) summary.problems |= kProblemCertificate;
   summary.drops_per_second = static_cast<std::uint32_t>(std::min(known_.drops_per_second, 4e9));
-  // Earlier releases refuse a summary with more.
-  summary.applications =
-      static_cast<std::uint32_t>(std::min<std::size_t>(applications_->count, 64));
+  summary.applications = static_cast<std::uint32_t>(applications_->count);
   summary.links_up = links_up();
   summary.links_configured = static_cast<std::uint16_t>(report.link_count);
   summary.consensus = part_in(report.consensus);
@@ -526,10 +525,12 @@ LocalFacts NodeModel::local_facts() const {
     LocalFacts::Link fact{
         .peer = link.peer, .up = link.state == LinkState::kUp, .since = link.since};
     fact.is_plain = config_.security.tls_enabled && link.cipher == LinkCipher::kPlain;
-    if (link.encrypts_otherwise) {
-      fact.no_secret = mismatch_with(link.peer, config_.security.tls_enabled);
+    if (link.is_peer_outdated) {
+      fact.refusal = absl::StrCat("node ", link.peer.value, kOutdatedPeer);
+    } else if (link.encrypts_otherwise) {
+      fact.refusal = mismatch_with(link.peer, config_.security.tls_enabled);
     } else if (const auto found = no_secret_.find(link.peer); found != no_secret_.end()) {
-      fact.no_secret = found->second;
+      fact.refusal = found->second;
     }
     const LinkRates& rates = link_rates_[link.peer.value];
     if (fact.up) fact.loss = rates.loss.recent();

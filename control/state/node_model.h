@@ -82,8 +82,9 @@ class NodeModel {
   // The key exchange behind each link's latest secret.
   void set_groups(std::map<NodeId, std::string> groups) { groups_ = std::move(groups); }
   const std::map<NodeId, std::string>& groups() const { return groups_; }
-  bool lacks_secret(const NodeReport::LinkRow& link) const {
-    return link.encrypts_otherwise || no_secret_.contains(link.peer);
+  // The link is down although the peer's frames arrive.
+  bool is_refused(const NodeReport::LinkRow& link) const {
+    return link.is_peer_outdated || link.encrypts_otherwise || no_secret_.contains(link.peer);
   }
   // `events`: what began or ended just now.
   void set_network(NetworkShape shape, std::span<const PartitionEvent> events, Nanos now);

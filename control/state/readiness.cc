@@ -31,7 +31,6 @@ bool makes_unready(const Disagreement& found, const NodeModel& state) {
       return has_node(found.is_minority ? found.nodes : found.nodes | found.others, self);
     case DisagreementKind::kCommitStalled:
       return has_node(found.nodes, self) && has_leader;
-    case DisagreementKind::kEarlierRelease:
     case DisagreementKind::kSettingsDiffer:
       break;
   }

@@ -1,8 +1,8 @@
 // The program that can restart a node's processes: tools/deploy_distributed.sh, which is installed
 // as ringroad-deploy, where it deployed the node on this machine, else systemd, else a person. A
 // deployment is known by the files it makes: its marker and the node's configuration, found from
-// the folder that the node's sockets stand in. A node that deploy --hosts of release 0.4.0 put
-// there has units of its own.
+// the folder that the node's sockets stand in. A node that has not been through `deploy migrate`
+// may have units of its own.
 //
 // Looks at the disk when it is asked, keeps nothing and starts nothing.
 #pragma once

@@ -77,7 +77,7 @@ std::string zone_fault(const NodeConfig& config, const NodeTable& table,
   if (const std::uint64_t unknown = voters_without_zone | voters_without_own_zone(table)) {
     return absl::StrCat(needed, "no zone is known for ", describe_nodes(unknown),
                         ": one failure may stop or lose writes; fix: set /local_node/zone there, "
-                        "and restart its dataplane. Upgrade members that run 0.4.0");
+                        "and restart its dataplane");
   }
   const bool have_all_told = std::ranges::all_of(
       table.nodes(), [](const NodeEntry& node) { return node.record.summary.has_value(); });

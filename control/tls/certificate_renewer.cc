@@ -101,19 +101,17 @@ bool CertificateRenewer::tick(const Credentials& credentials, const NodeTable& t
   return false;
 }
 
-// The shortest chains come first. Release 0.4.0 does not say whether it can issue.
+// The shortest chains come first.
 std::vector<NodeId> CertificateRenewer::peers_to_ask(const NodeTable& table, Nanos now) const {
-  std::vector<NodeId> issuers, unknown;
+  std::vector<NodeId> issuers;
   for (const PeerConfig& peer : config_.cluster_nodes) {
     const NodeEntry& entry = table.at(peer.node_id);
     if (!entry.link_up) continue;
     if (entry.is_fresh(now) && entry.record.can_issue()) issuers.push_back(peer.node_id);
-    if (entry.is_fresh(now) && entry.record.issuer == 0) unknown.push_back(peer.node_id);
   }
   std::ranges::sort(issuers, {}, [&](NodeId node) {
     return std::pair(table.at(node).record.issuer, node.value);
   });
-  issuers.insert(issuers.end(), unknown.begin(), unknown.end());
   return issuers;
 }
 

@@ -143,7 +143,7 @@ std::string TlsHandshake::fault_of_group() const {
   if (!ends_.requires_post_quantum || name.find("MLKEM") != std::string::npos) return {};
   return cat("node ", ends_.self.value, " requires a post-quantum key exchange, and with node ",
              ends_.peer.value, " it is ", name,
-             "; give both OpenSSL 3.5 and this release, or set /security/tls/post_quantum to "
+             "; give both OpenSSL 3.5, or set /security/tls/post_quantum to "
              "\"preferred\"");
 }
 

@@ -1,6 +1,5 @@
 // Gives a node's revocation lists and issuers to its peers, and takes theirs. The messages have the
-// type of renewal.h, and earlier releases ignore them. After byte 0, a RenewalMessage, in
-// little-endian:
+// type of renewal.h. After byte 0, a RenewalMessage, in little-endian:
 //
 //   kRevoke     node id 2                         asks the authority to revoke that node
 //   kListPart   digest 8, size 4, offset 4, bytes

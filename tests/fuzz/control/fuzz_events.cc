@@ -8,7 +8,6 @@
 #include <memory>
 #include <span>
 
-#include "control/core/earlier_releases.h"
 #include "control/core/gossip.h"
 #include "control/process/dataplane_channel.h"
 #include "control/rpc/interface.h"
@@ -43,7 +42,6 @@ struct World {
     if (!is_well_formed(event) || event.kind != host::ControlEventKind::kMessage) return;
     const std::span<const std::byte> bytes{event.payload, event.length};
     gossip.on_message(NodeId{event.node}, bytes, now);
-    earlier.on_message(NodeId{event.node}, event.type, bytes, now);
   }
 
   void step(std::uint8_t what, std::uint8_t node, std::span<const std::uint8_t> bytes) {
@@ -78,7 +76,6 @@ struct World {
   host::ApplicationsReport applications{};
   NodeModel model;
   Gossip gossip{model.table(), 1, kLanTimers, now};
-  EarlierReleases earlier{model.table(), gossip.instance()};
 };
 
 }  // namespace

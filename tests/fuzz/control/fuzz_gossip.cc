@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <span>
 
-#include "control/core/earlier_releases.h"
 #include "control/core/gossip.h"
 #include "dataplane/base/check.h"
 #include "dataplane/base/endpoint_set.h"
@@ -52,7 +51,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   Nanos now = seconds(1);
   NodeTable table(kSelf, {}, now);
   Gossip gossip(table, 1, kLanTimers, now);
-  EarlierReleases earlier(table, gossip.instance());
   table.own().record = {.identity = {.name = "one"}, .summary = Summary{}};
   gossip.publish();
   fuzz::Input input(data, size);
@@ -61,16 +59,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         static_cast<std::uint16_t>((input.take<std::uint8_t>() - 1u) % kNodesMax + 1)};
     const Nanos until = now + milliseconds(20) * input.take<std::uint8_t>();
     for (; now < until; now = now + milliseconds(100)) {
-      check_sent(gossip.tick(now, kLinks, earlier.vouched_for(seconds(1), now)));
+      check_sent(gossip.tick(now, kLinks));
     }
     const auto bytes = std::as_bytes(input.take_piece());
     gossip.on_message(from, bytes, now);
-    for (const auto type : {EarlierReleases::kControlType, EarlierReleases::kAuditType,
-                            EarlierReleases::kBalanceType, EarlierReleases::kSwimType}) {
-      earlier.on_message(from, type, bytes, now);
-    }
-    earlier.tick(now, kLinks);
-    for (const auto& each : earlier.poll()) RR_CHECK(each.bytes.size() <= kGossipBytesMax);
   }
   RR_CHECK(table.own().member == MemberState::kAlive && table.own().record.identity.name == "one");
   for (const NodeEntry& entry : table.entries()) {

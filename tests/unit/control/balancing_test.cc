@@ -186,20 +186,6 @@ TEST_F(BalancingTest, TheTableIsOnlyForThoseWhoMayAttachAndTheyCannotWriteIt) {
   EXPECT_EQ(mode(), 0640u) << "also the file of an earlier control process";
 }
 
-TEST_F(BalancingTest, ProgramsReportToAControlProcessOfAnEarlierReleaseAndTakeNothingFromIt) {
-  balancing_.reset();
-  const auto earlier = UnixListener::open(host::balance_socket(config_.host.socket), {});
-  ASSERT_TRUE(earlier.ok()) << earlier.status();
-  BalanceSource source(config_.host.socket);
-  source.maintain(monotonic_now());
-  const FileDescriptor program{::accept(earlier->get(), nullptr, nullptr)};
-  host::BalanceReport report;
-  const auto bytes = std::as_writable_bytes(std::span{&report, 1});
-  EXPECT_EQ(send_bytes(program.get(), bytes.first(8), {}), SocketResult::kClosed);
-  EXPECT_EQ(receive_bytes(program.get(), bytes, {}).size, sizeof report);
-  EXPECT_EQ(receive_bytes(program.get(), bytes, {}).result, SocketResult::kAgain) << "it is there";
-}
-
 TEST_F(BalancingTest, AFileOfAnotherSizeIsReplacedAndNotShortened) {
   const std::string path = host::balance_file(config_.host.socket);
   balancing_.reset();

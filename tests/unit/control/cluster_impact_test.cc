@@ -98,13 +98,11 @@ TEST_F(ClusterImpactTest, ANodeThatDiscoversItsPeersMayMoveButNotForgetThem) {
 
 TEST_F(ClusterImpactTest, RefusesWhatAPeersSoftwareLacks) {
   const auto edit = [](NodeConfig& config) {
-    config.limits.message_bytes_max *= 2;
     config.security.post_quantum = PostQuantum::kRequired;
   };
   EXPECT_EQ(refused(edit), "");
-  facts_.earlier_members = 0b100;
   facts_.links[0].lacks_post_quantum = true;
-  EXPECT_EQ(refused(edit), "/limits/message_bytes_max/security/tls/post_quantum");
+  EXPECT_EQ(refused(edit), "/security/tls/post_quantum");
 }
 
 TEST_F(ClusterImpactTest, RefusesTimersBelowTwoRoundTrips) {

@@ -341,7 +341,6 @@ TEST(InSync, NeedsAQuorumTheLogAndWholeStreams) {
            {{.commit_waits_for = seconds(5)}, "its writes do not commit"},
            {{.awaits_history = true}, "it has not learned the id of its history yet"},
            {{.of_other_history = 4}, ""},  // since it has a leader
-           {{.of_earlier_release = 4}, "a release before 0.5.0 runs on node 3"},
            {{.state_differs_from = 4}, "its data differs from that of node 3"},
            {{.streams_differ_from = 4}, "its data differs from that of node 3"},
            {{.lasting_leaders = 6}, "the cluster has two leaders: nodes 2 and 3"}}) {

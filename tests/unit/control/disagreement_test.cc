@@ -180,11 +180,9 @@ TEST_F(Disagreements, DoNotCountTurnsOfTheByzantineMode) {
   EXPECT_THAT(texts_everywhere(), IsEmpty());
 }
 
-TEST_F(Disagreements, PassOnWhatOneReplicaFindsAboutLeadersAndReleases) {
-  record(kThree).agreement = {.of_earlier_release = bits({kTwo}),
-                              .lasting_leaders = bits({kOne, kThree})};
-  EXPECT_THAT(texts_everywhere(), ElementsAre(StartsWith("node 2: it runs a release before 0.5.0"),
-                                              HasSubstr("two leaders: nodes 1 and 3")));
+TEST_F(Disagreements, PassOnWhatOneReplicaFindsAboutLeaders) {
+  record(kThree).agreement = {.lasting_leaders = bits({kOne, kThree})};
+  EXPECT_THAT(texts_everywhere(), ElementsAre(HasSubstr("two leaders: nodes 1 and 3")));
 }
 
 TEST_F(Disagreements, ReportStalledCommitsOnceUnlessNobodyLeads) {

@@ -133,7 +133,7 @@ class OneGossip : public testing::Test {
         if (passed.count % seconds(1).count == 0) hear(node, {node});
       }
       now = now + gossip.tick_interval();
-      const Gossip::Output output = gossip.tick(now, links, vouched_for);
+      const Gossip::Output output = gossip.tick(now, links);
       sent.insert(sent.end(), output.messages.begin(), output.messages.end());
       events.insert(events.end(), output.events.begin(), output.events.end());
     }
@@ -165,7 +165,7 @@ class OneGossip : public testing::Test {
   Nanos now = kStart;
   NodeTable table{kOne, {}, kStart};
   Gossip gossip{table, 1, kLanTimers, kStart};
-  std::uint64_t links = bits({kTwo, kThree, kFourth}), vouched_for = 0, version = 0;
+  std::uint64_t links = bits({kTwo, kThree, kFourth}), version = 0;
   std::vector<Gossip::Outgoing> sent;
   std::vector<GossipEvent> events;
 };
@@ -270,13 +270,6 @@ TEST_F(OneGossip, BlamesNobodyForAWhileWhenItHearsNobody) {
   EXPECT_EQ(count(kFailed), 0);
   pass(seconds(12));
   EXPECT_EQ(count(kFailed), 3) << "it is cut off for good";
-}
-
-TEST_F(OneGossip, ANodeThatIsVouchedForDoesNotFail) {
-  pass(seconds(1), {kTwo, kThree});
-  vouched_for = bits({kThree});
-  pass(seconds(60), {kTwo});
-  EXPECT_EQ(state_of(kThree), MemberState::kSuspect);
 }
 
 TEST_F(OneGossip, ForgetsWhoIsGoneForAnHourAndOldNewsBringsNobodyBack) {

@@ -379,7 +379,7 @@ TEST_F(Problems, NameTheNodeWhoseClockDiffersFromTheOthers) {
     table_.at(kThree).record.clock_seconds = three;
   };
   set_clocks(kNoon, kNoon + 120, 0);
-  EXPECT_TRUE(find().empty()) << "node 3 runs an earlier release";
+  EXPECT_TRUE(find().empty()) << "node 3 has told no time";
   set_clocks(kNoon + 3 * 86'400 - 1, kNoon, kNoon + 1);
   EXPECT_TRUE(only().text.starts_with("node 1: its clock is 3 d ahead of nodes 2 and 3, "))
       << only().text;

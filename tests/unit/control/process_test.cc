@@ -291,21 +291,6 @@ TEST_F(ProcessTest, ShowsHowRequestsAreSpreadAndTakesOrders) {
   })) << "other nodes hear of it";
 }
 
-TEST_F(ProcessTest, SpeaksWithANodeOfAnEarlierRelease) {
-  start_dataplane();
-  NodeTable table(kTwo, {}, monotonic_now());
-  table.own().record.summary = Summary{};
-  table.at(kOne).is_earlier_release = true;
-  EarlierReleases earlier(table, InstanceId{7});
-  EXPECT_TRUE(becomes_true([&] {
-    earlier.tick(monotonic_now(), node_bit(kOne));
-    for (const auto& each : earlier.poll()) dataplane_->post_message(kTwo, each.type, each.bytes);
-    return !sent_to(kTwo, host::kSystemBalance).empty() &&
-           call("cluster.members")["members"][1]["gossip"] == "alive";
-  }));
-  EXPECT_TRUE(sent_to(kThree, host::kSystemBalance).empty());
-}
-
 TEST_F(ProcessTest, CountsEventsThatNoDataplaneOfItsBuildPosts) {
   start_dataplane();
   host::ControlEvent event{};

@@ -132,7 +132,7 @@ TEST_F(Agreement, WantsTheSameCipherForFramesAtBothEnds) {
 
 // ---- the key exchange ----
 
-// As those of a node with an earlier OpenSSL, or of an earlier release.
+// As those of a node with an earlier OpenSSL.
 std::shared_ptr<const Credentials> classic(std::shared_ptr<const Credentials> credentials) {
   EXPECT_EQ(SSL_CTX_set1_groups_list(credentials->context(), "X25519:P-256:P-384"), 1);
   return credentials;
