@@ -126,11 +126,11 @@ constexpr char kRefusedPagesFix[] =
 // For the failures whose cause EAL does not name.
 std::string mend_of(std::string_view log) {
   if (log.find("failed to parse device") != log.npos) {
-    return absl::StrCat("\nmend: check the device's name, and install its driver (",
+    return absl::StrCat("\nfix: check the device's name, and install its driver (",
                         Advice().install_drivers(), ")");
   }
   if (log.find("Cannot init VFIO") != log.npos) {
-    return "\nmend: in a container, bind /sys/module into it, read-only";
+    return "\nfix: in a container, bind /sys/module into it, read-only";
   }
   return "";
 }

@@ -71,7 +71,7 @@ struct MemoryChoice {
   std::string reason;                   // one line
 };
 
-// An error has the form "/memory/mode: ...\n  mend: ...".
+// An error has the form "/memory/mode: ...\n  fix: ...".
 absl::StatusOr<MemoryChoice> choose_memory_mode(MemoryMode wanted,
                                                 std::span<const MemoryDemand> demands,
                                                 const MemoryOffer& offer);

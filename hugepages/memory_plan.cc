@@ -147,8 +147,7 @@ std::uint64_t packet_pool_bytes(std::uint32_t count, std::uint32_t buffer_bytes)
   return pages * page + ring + caches + (64ull << 10);
 }
 
-// /cpu/io and /cpu/io_lcores only planned CPUs in the first release, and one lcore ran. So it
-// stays.
+// /cpu/io and /cpu/io_lcores only plan CPUs. Without /dataplane/io_lcores, one lcore runs.
 std::uint32_t lanes_in(const NodeConfig& config, const CpuPlan& cpus) {
   const auto planned = static_cast<std::uint32_t>(
       std::ranges::count(cpus.placements, CpuRole::kIo, &Placement::role));

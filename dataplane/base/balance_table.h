@@ -66,11 +66,9 @@ struct BalanceNodes {
   float model_error = 0;
   float error_without_model = 0;  // of the guess that nothing changes
   // Once a program has this many requests at each node of `near`, on average, all usable nodes get
-  // work. 0: no limit, as earlier control processes leave it.
+  // work. 0: no limit.
   std::uint64_t near_requests_max = 0;
 };
-// Programs of earlier releases expect the services in the next cache line.
-static_assert(sizeof(SequenceLocked<BalanceNodes>) <= 42 * kCacheLineBytes);
 
 struct BalanceService {
   char name[kServiceNameMax];

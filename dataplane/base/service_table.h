@@ -206,7 +206,7 @@ class ServiceTable {
     if constexpr (std::is_same_v<ServiceRecord, Front>) out.metadata[kServiceMetadataMax] = '\0';
   }
 
-  // Each list has an end of its own, as Linux's hlist_nulls have. Earlier releases write 0.
+  // Each list has an end of its own, as Linux's hlist_nulls have.
   static constexpr std::uint32_t end_of(std::size_t bucket) {
     return kServiceSlots + 1 + static_cast<std::uint32_t>(bucket);
   }

@@ -25,8 +25,7 @@ namespace ringroad {
 
 enum class TraceEvent : std::uint8_t { kNone = 0, kSent = 1, kReceived = 2, kWritten = 3 };
 
-// Times are those of the node's monotonic clock. 0: not known, since the program's library is of
-// an older release.
+// Times are those of the node's monotonic clock. 0: not known.
 struct TraceRecord {
   TraceEvent event = TraceEvent::kNone;
   std::uint8_t lane = 0;

@@ -398,7 +398,7 @@ struct GossipConfig {  // /discovery/gossip
   // In place of the profile's.
   std::optional<std::uint32_t> probe_interval_ms, ping_timeout_ms;
   std::optional<std::uint32_t> suspicion_min_ms, suspicion_max_ms;
-  // No effect: configurations of earlier releases may have them.
+  // No effect: stored configurations may have them.
   std::optional<std::uint32_t> news_interval_ms, retry_interval_ms;
 
   GossipTimers timers() const {
@@ -537,8 +537,7 @@ absl::StatusOr<NodeConfig> parse_config(std::string_view json, std::string_view 
 
 // The whole configuration as JSON, defaults filled in; parse_config takes it back unchanged.
 std::string print_config(const NodeConfig& config);
-// The configuration as JSON without what has its default, for a control process that may be of an
-// earlier release: that refuses keys it does not know.
+// The configuration as JSON without what has its default.
 std::string print_started_config(const NodeConfig& config);
 
 // Where a node makes its sockets. Programs that look for a node use host::find_socket().

@@ -15,9 +15,6 @@ Ordered document_of(const NodeConfig& config) {
   for (Ordered& port : document["ports"]) {
     const auto kind = port["kind"].get<PortKind>();
     for (const std::string& key : keys_of_other_kinds(kind)) port.erase(key);
-    // Releases before 0.5.0 refuse this key for a card, and their control process may read this.
-    if (kind == PortKind::kNic && port["ring_slots"] == PortConfig{}.ring_slots)
-      port.erase("ring_slots");
   }
   return document;
 }

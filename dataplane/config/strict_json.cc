@@ -107,8 +107,8 @@ Json parse_strict_json(std::string_view text, ConfigFaults& faults) {
         absl::StrFormat("%d bytes; a configuration has at most %d", text.size(), kConfigBytesMax));
     return nullptr;
   }
-  if (is_utf16(text)) {
-    faults.add_file(kUtf16Fault);
+  if (!is_utf8_text(text)) {
+    faults.add_file(kNotUtf8);
     return nullptr;
   }
   StrictReader reader(text, faults);

@@ -88,7 +88,8 @@ absl::StatusOr<std::string> read_text_file(const std::string& path, std::size_t 
   auto bytes = read_whole_file(path, bytes_max);
   if (!bytes.ok()) return bytes;
   const absl::Cleanup may_be_secret = [&bytes] { wipe(bytes->data(), bytes->size()); };
-  if (is_utf16(*bytes)) return absl::InvalidArgumentError(cat(printable(path), ": ", kUtf16Fault));
+  if (!is_utf8_text(*bytes))
+    return absl::InvalidArgumentError(cat(printable(path), ": ", kNotUtf8));
   return normalized_text(*bytes);
 }
 

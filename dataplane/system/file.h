@@ -21,7 +21,7 @@ std::optional<std::string> read_file(const std::string& path, std::size_t bytes_
 // is no such file.
 absl::StatusOr<std::string> read_whole_file(const std::string& path, std::size_t bytes_max);
 
-// For files that people edit: as read_whole_file(), then normalized_text(). UTF-16 is refused.
+// For files that people edit: as read_whole_file(), then normalized_text(). It must be UTF-8.
 absl::StatusOr<std::string> read_text_file(const std::string& path, std::size_t bytes_max);
 
 // open_file(), with an error that begins with the path.

@@ -1,9 +1,11 @@
 #include "dataplane/system/quantity.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 
 #include "absl/strings/str_format.h"
+#include "absl/time/time.h"
 
 namespace ringroad {
 namespace {
@@ -16,15 +18,6 @@ std::optional<double> leading_number(std::string_view& text) {
   if (error != std::errc{} || !std::isfinite(number) || number < 0) return std::nullopt;
   text.remove_prefix(static_cast<std::size_t>(end - text.data()));
   return number;
-}
-
-std::optional<double> unit_nanos(std::string_view unit) {
-  if (unit == "us") return 1e3;
-  if (unit == "ms") return 1e6;
-  if (unit == "s") return 1e9;
-  if (unit == "m") return 60e9;
-  if (unit == "h") return 3600e9;
-  return std::nullopt;
 }
 
 }  // namespace
@@ -53,11 +46,12 @@ std::optional<std::uint64_t> parse_number(std::string_view text, int base) {
 }
 
 std::optional<Nanos> parse_duration(std::string_view text) {
-  const auto number = leading_number(text);
-  if (!number) return std::nullopt;
-  const auto unit = unit_nanos(text);
-  if (!unit || *number * *unit > 1e17) return std::nullopt;
-  return Nanos{static_cast<std::int64_t>(*number * *unit)};
+  absl::Duration duration;
+  if (!absl::ParseDuration(std::string(text), &duration) || duration < absl::ZeroDuration() ||
+      duration == absl::InfiniteDuration()) {
+    return std::nullopt;
+  }
+  return std::min(Nanos{absl::ToInt64Nanoseconds(duration)}, kDurationMax);
 }
 
 std::string rate_text(double per_second) {

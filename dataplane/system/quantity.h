@@ -17,7 +17,10 @@ std::optional<std::uint64_t> parse_quantity(std::string_view text, std::uint32_t
 // Digits of that base and nothing else.
 std::optional<std::uint64_t> parse_number(std::string_view text, int base = 10);
 
-// Needs a unit: us, ms, s, m or h.
+// About 31 years, so that a clock's time plus a few of these cannot overflow.
+inline constexpr Nanos kDurationMax = seconds(1'000'000'000);
+// As Go writes it: "250ms", "1.5s", "1m30s" or "0". The units are ns, us, ms, s, m and h. A longer
+// one counts as kDurationMax. None: it is malformed, or negative.
 std::optional<Nanos> parse_duration(std::string_view text);
 
 std::string rate_text(double per_second);    // "1.000 M", "412.0 K", "17"

@@ -4,39 +4,9 @@
 #include <charconv>
 
 #include "absl/strings/str_format.h"
+#include "dataplane/base/utf8.h"
 
 namespace ringroad {
-namespace {
-
-// How many bytes the UTF-8 character at the front of `text` has; 0 when there is none.
-std::size_t character_bytes(std::string_view text) {
-  const auto first = static_cast<unsigned char>(text[0]);
-  const std::size_t bytes = first < 0x80                    ? 1
-                            : first >= 0xc2 && first < 0xe0 ? 2
-                            : first >= 0xe0 && first < 0xf0 ? 3
-                            : first >= 0xf0 && first < 0xf5 ? 4
-                                                            : 0;
-  if (bytes == 0 || bytes > text.size()) return 0;
-  for (std::size_t i = 1; i < bytes; ++i) {
-    if ((static_cast<unsigned char>(text[i]) & 0xc0) != 0x80) return 0;
-  }
-  if (bytes < 3) return bytes;
-  // Overlong forms, surrogates and what lies beyond U+10FFFF are no characters (RFC 3629).
-  const auto second = static_cast<unsigned char>(text[1]);
-  const bool is_none = (first == 0xe0 && second < 0xa0) || (first == 0xed && second >= 0xa0) ||
-                       (first == 0xf0 && second < 0x90) || (first == 0xf4 && second >= 0x90);
-  return is_none ? 0 : bytes;
-}
-
-bool is_control(std::string_view character) {
-  const auto first = static_cast<unsigned char>(character[0]);
-  if (first < 0x20 || first == 0x7f) return true;
-  // U+0080 to U+009F, which some terminals obey.
-  return first == 0xc2 && static_cast<unsigned char>(character[1]) < 0xa0;
-}
-
-}  // namespace
-
 std::vector<std::uint32_t> parse_cpu_list(std::string_view text) {
   constexpr std::uint32_t kCpuMax = 65'535;  // a list from a file names none beyond
   std::vector<std::uint32_t> cpus;
@@ -107,14 +77,9 @@ std::string megabytes(std::uint64_t bytes) {
 std::string printable(std::string_view text) {
   std::string clean;
   while (!text.empty()) {
-    const std::size_t bytes = character_bytes(text);
-    const std::string_view character = text.substr(0, std::max<std::size_t>(bytes, 1));
-    if (bytes == 0 || is_control(character)) {
-      clean += '?';
-    } else {
-      clean += character;
-    }
-    text.remove_prefix(character.size());
+    const Utf8Character character = first_character(text);
+    clean += character.is_control() ? "?" : text.substr(0, character.bytes);
+    text.remove_prefix(std::max<std::size_t>(character.bytes, 1));
   }
   return clean;
 }

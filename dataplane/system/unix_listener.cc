@@ -48,7 +48,7 @@ FileDescriptor take_turn(const std::string& directory) {
   return turn;
 }
 
-// A link that leads earlier libraries to a deployment's socket: tools/local_cluster/places.py.
+// A link to a deployment's socket. Release 0.5.0 made them in /run, and nothing else removes them.
 bool is_sign(const std::filesystem::path& path) {
   std::error_code none;
   const std::filesystem::path target = std::filesystem::read_symlink(path, none);

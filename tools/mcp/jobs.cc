@@ -108,7 +108,7 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
     job->pass();
     return no_job();
   }
-  // Submitters of earlier releases all count from 1.
+  // Old stored jobs may share an id.
   std::string id = job_name(job->id());
   if (std::ranges::count(held_, id, &Held::id) > 0) id = member_.quoter.make_id(id);
   held_.push_back({id, queue, *std::move(job), std::move(source), Clock::now() + member_.terms.hold,
@@ -128,7 +128,7 @@ bool Jobs::has_ended(const std::string& id) try {
   const auto job = member_.agent.inspect(queue, number, member_.terms.timeout);
   return number != 0 && (!job || job->state == DIST_AGENT_JOB_DEAD);
 } catch (const Error& error) {
-  if (error.code() != DIST_AGENT_UNSUPPORTED && error.code() != DIST_AGENT_DENIED) throw;
+  if (error.code() != DIST_AGENT_DENIED) throw;
   member_.check_node();
   return false;
 }

@@ -376,10 +376,8 @@ std::string Mailbox::await_duplicate(const std::string& queue, std::uint64_t job
   try {
     (void)member_.queue(queue).result(job);  // a watcher would report these errors only later
   } catch (const Error& error) {
-    if (error.code() == DIST_AGENT_NOT_FOUND)
-      return " Its result is no longer kept.\nNext: submit_job with another key, to run it again.";
-    if (error.code() != DIST_AGENT_UNSUPPORTED) throw;
-    return " Its result goes to its first submitter.\nNext: inspect_job shows its state.";
+    if (error.code() != DIST_AGENT_NOT_FOUND) throw;
+    return " Its result is no longer kept.\nNext: submit_job with another key, to run it again.";
   }
   const std::lock_guard lock(mutex_);
   if (is_expected()) return kComes;

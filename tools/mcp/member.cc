@@ -23,18 +23,15 @@ std::string Member::remark_on_node(const Wait& wait) const try {
   return "The cluster does not answer now. If that lasts, tell your user.\n";
 }
 
-std::vector<StreamInfo> Member::streams(dist_agent_stream_t kind) const try {
+std::vector<StreamInfo> Member::streams(dist_agent_stream_t kind) const {
   return agent.streams(kind, terms.timeout);
-} catch (const Error& error) {
-  if (error.code() != DIST_AGENT_UNSUPPORTED) throw;
-  return {};
 }
 
 std::optional<StreamInfo> Member::describe(dist_agent_stream_t kind, std::string_view name) const {
   internal::Collector<StreamInfo> found;
   const auto error = dist_agent_describe(agent.handle(), kind, internal::Name(name).get(),
                                          terms.timeout.count(), internal::collect_stream, &found);
-  if (error == DIST_AGENT_NOT_FOUND || error == DIST_AGENT_UNSUPPORTED) return std::nullopt;
+  if (error == DIST_AGENT_NOT_FOUND) return std::nullopt;
   internal::check(error);
   return found.take().front();
 }

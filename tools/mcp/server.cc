@@ -31,7 +31,7 @@ const char* advice_for(dist_agent_error_t error, Tool::Effect effect) {
     case DIST_AGENT_DENIED:
       return "do not try again; tell your user that this right is missing.";
     case DIST_AGENT_UNSUPPORTED:
-      return "tell your user that the cluster needs an upgrade for this.";
+      return "tell your user that this cluster cannot do this.";
     case DIST_AGENT_TIMEOUT:
     case DIST_AGENT_UNAVAILABLE:
       return effect == Tool::kReads

@@ -45,9 +45,9 @@ bool assign_word(std::string_view name, std::string_view value, FaultSettings& s
   if (name == "corrupt") return assign(parse_ppm(value), s.corrupt_ppm);
   if (name == "duplicate") return assign(parse_ppm(value), s.duplicate_ppm);
   if (name == "reorder") return assign(parse_ppm(value), s.reorder_ppm);
-  if (name == "reorder-delay") return assign(parse_duration(value), s.reorder_delay);
-  if (name == "delay") return assign(parse_duration(value), s.delay);
-  if (name == "jitter") return assign(parse_duration(value), s.jitter);
+  if (name == "reorder-delay") return assign(parse_delay(value), s.reorder_delay);
+  if (name == "delay") return assign(parse_delay(value), s.delay);
+  if (name == "jitter") return assign(parse_delay(value), s.jitter);
   if (name == "rate") return assign(parse_bits_per_s(value), s.rate_bits_per_s);
   const auto bytes = parse_bytes(value);
   return bytes && *bytes >= 1 && *bytes <= (1u << 30) && assign(bytes, s.queue_bytes);

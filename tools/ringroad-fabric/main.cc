@@ -124,7 +124,7 @@ absl::Status run(RunOptions options) {
   if (!status.ok()) return status;
   std::optional<Nanos> duration;
   if (!options.duration.empty()) {
-    duration = parse_duration(options.duration);
+    duration = parse_delay(options.duration);
     if (!duration) {
       return absl::InvalidArgumentError(cat("--duration: \"", options.duration,
                                             "\" is not a time up to an hour such as 500ms, 10s"));

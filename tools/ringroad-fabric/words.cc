@@ -56,10 +56,9 @@ constexpr std::array<Unit, 5> kRates = {{{"", 1}, {"k", 1e3}, {"M", 1e6}, {"G", 
 
 }  // namespace
 
-std::optional<Nanos> parse_duration(std::string_view text) {
-  const auto nanos = parse_quantity(text, kDurations, 3600e9);
-  if (!nanos) return std::nullopt;
-  return Nanos{static_cast<std::int64_t>(*nanos)};
+std::optional<Nanos> parse_delay(std::string_view text) {
+  const auto delay = parse_duration(text);
+  return delay <= seconds(3600) ? delay : std::nullopt;
 }
 
 std::optional<std::uint32_t> parse_ppm(std::string_view text) {

@@ -11,8 +11,8 @@
 
 namespace ringroad::fabric {
 
-// "250ns", "50us", "1.5ms", "2s"; a bare "0". Up to an hour.
-std::optional<Nanos> parse_duration(std::string_view text);
+// As parse_duration(), up to an hour.
+std::optional<Nanos> parse_delay(std::string_view text);
 // "1%", "0.25%", "500ppm"; a bare "0". Up to 100 %.
 std::optional<std::uint32_t> parse_ppm(std::string_view text);
 // "10G", "2.5M", "64k", "1000000" bits a second, "0" for no limit. Up to 1T.

@@ -38,7 +38,7 @@ struct Trial {
 struct TrialResult {
   Summary summary;
   std::uint64_t refusals = 0;     // times that the node had no room for a message
-  std::uint64_t frames_lost = 0;  // and sent again; 0 too where the node does not tell
+  std::uint64_t frames_lost = 0;  // and sent again
   std::uint64_t link_downs = 0;
   // The longest message that fits a frame of this path. 0: messages can't have frames to
   // themselves.

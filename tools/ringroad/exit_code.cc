@@ -63,7 +63,7 @@ absl::Status status_of_rpc_error(const nlohmann::json& error) {
   std::string text = lines_of(error, "message");
   if (text.empty()) text = "an error without a text";
   // A control process of this program's release has every method that is asked for.
-  if (number_of(error, "code") == kNoSuchMethod) text = kEarlierRelease;
+  if (number_of(error, "code") == kNoSuchMethod) text = kControlIsOlder;
   for (const auto& fault : list_of(child_of(error, "data"), "faults")) {
     if (fault.is_string()) text += "\n  " + printable(fault.get<std::string>());
   }

@@ -20,8 +20,8 @@ enum class ExitCode : int {
   kDenied = 7,
 };
 
-inline constexpr const char* kEarlierRelease =
-    "the node's control process is of an earlier release; fix: restart it";
+inline constexpr const char* kControlIsOlder =
+    "the node's control process is older than this command; fix: restart it";
 
 // The exit code of any failure but kUnhealthy, which has an answer.
 ExitCode exit_code_of(const absl::Status& status);

@@ -83,19 +83,6 @@ def test_a_backup_restores_subjects_deletions_and_acks(scene):
         assert wire.api("CONSUMER.INFO.S.c")["num_ack_pending"] == left
 
 
-def test_a_migration_waits_for_the_gateways_of_an_earlier_release(scene):
-    wire = connect(scene, Gateways(scene).ports[1])
-    scene.offer_python_client()
-    earlier = scene.start_ready("earlier", [
-        "env", "RINGROAD_NODE=1", *scene.python(), "-uc",
-        "import ringroad; me = ringroad.Agent('ringroad-gateway.2'); r = ringroad.Registry(1); "
-        f"{WRITE_RECORDS}; print('ready'); me.wait()"])
-    for answer in wire.api("STREAM.INFO.S"), wire.store("S"), wire.api("STREAM.CREATE.T", name="T"):
-        assert "ringroad-gateway.2 runs an earlier release" in answer["error"]["description"]
-    earlier.kill()
-    wait(lambda: "error" not in wire.store("S"), 60, "the migration")
-
-
 def test_an_ack_ends_a_job_that_was_delivered_before_the_migration(scene):
     wire = connect(scene, Gateways(scene).ports[1])
     as_agent(scene, """

@@ -45,13 +45,13 @@ def cli(scene, line, given=b"", code=0):
 
 def test_lists_from_any_editor_become_the_same_jobs(scene):
     deploy(scene)
-    for options, text in (("", b"a\r\nb \r\n"), ("", b"\xef\xbb\xbfa\nb "), ("", b"a\rb \r"),
-                          ("--as hex", b"\xef\xbb\xbf61 \r\n 6220\r\n"), ("--as hex", b"61\r6220")):
+    for options, text in (("", b"a\r\nb \r\n"), ("", b"\xef\xbb\xbfa\nb "),
+                          ("--as hex", b"\xef\xbb\xbf61 \r\n 6220\r\n")):
         cli(scene, f"queue submit q {options}", text)
         assert cli(scene, "queue take q -c 2 --as hex") == "61 6220", text
     for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
         for line in ("queue submit q", "topic publish t", "queue submit q --as hex -"):
-            assert "UTF-16" in cli(scene, line, "61\r\n62\r\n".encode(encoding), 2)
+            assert "not UTF-8" in cli(scene, line, "61\r\n62\r\n".encode(encoding), 2)
     cli(scene, "queue submit q -", b"\xff\xfea\r\n")
     cli(scene, "queue submit q", b"a\rb\n")
     assert cli(scene, "queue take q -c 2 --as hex") == "fffe610d0a 610d62"

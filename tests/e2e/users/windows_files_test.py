@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Files as editors of Windows save them: with a byte order mark and two characters at the end of a
-line, or in UTF-16. They are read, or refused by the encoding's name."""
+line, or in UTF-16. They are read, or refused as not UTF-8."""
 from __future__ import annotations
 
 import json
@@ -13,7 +13,7 @@ import harness
 from deployment import SCRIPT, Deployment
 from local_cluster.programs import CLI, GENERATOR
 
-WIDE = "UTF-16 text"
+WIDE = "not UTF-8"
 
 
 def save(path: str, text: str, encoding: str = "utf-8-sig") -> str:

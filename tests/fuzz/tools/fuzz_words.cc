@@ -51,7 +51,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto address = parse_pci_address(text))
     RR_CHECK(parse_pci_address(*address) == address);
 
-  RR_CHECK(fabric::parse_duration(text).value_or(Nanos{}) >= Nanos{});
+  RR_CHECK(fabric::parse_delay(text).value_or(Nanos{}) >= Nanos{});
   RR_CHECK(fabric::parse_ppm(text).value_or(0) <= 1'000'000);
   RR_CHECK(fabric::parse_bytes(text).value_or(0) <= std::uint64_t{1} << 40);
   RR_CHECK(fabric::parse_count(text, 64).value_or(0) <= 64);

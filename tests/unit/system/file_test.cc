@@ -20,14 +20,14 @@ namespace {
 
 TEST(TextFile, ReadsAlikeFromEveryEditor) {
   const TemporaryDirectory directory;
-  for (const char* text : {"x y\n\n z\n", "\xef\xbb\xbfx y\r\n\r\n z\r\n", "x y\r\r z\r",
-                           "x y \t\n  \n\xef\xbb\xbf z \r\n"}) {
+  for (const char* text :
+       {"x y\n\n z\n", "\xef\xbb\xbfx y\r\n\r\n z\r\n", "x y \t\n  \n\xef\xbb\xbf z \r\n"}) {
     std::ofstream(directory / "file") << text;
     EXPECT_EQ(read_text_file(directory / "file", 100).value_or(""), "x y\n\n z\n");
   }
-  for (const char* wide : {"\xff\xfex\0", "\xfe\xff\0x", "x\0y\0", "\0x\0y"}) {
+  for (const char* wide : {"\xff\xfex\0", "\xfe\xff\0x", "x\0y\0", "\0x\0y", "caf\xe9"}) {
     std::ofstream(directory / "file").write(wide, 4);
-    EXPECT_NE(read_text_file(directory / "file", 100).status().ToString().find("UTF-16"),
+    EXPECT_NE(read_text_file(directory / "file", 100).status().ToString().find("not UTF-8"),
               std::string::npos);
   }
 }

@@ -51,7 +51,7 @@ struct Stream {
   std::uint64_t revision = 0;
   bool is_legacy = false;
   std::uint64_t legacy_first = 0;  // the messages before it were purged
-  bool is_migrated = false;        // an earlier release has made it
+  bool is_migrated = false;        // it was a legacy record
 };
 using StreamPointer = std::shared_ptr<const Stream>;
 
@@ -70,7 +70,7 @@ struct ConsumerRecord {
   std::string stream, name;
   ConsumerSettings settings;
   std::string created;
-  std::string owner;  // empty: it was created without rules, or by an earlier release
+  std::string owner;  // empty: it was created without rules, or stored without an owner
   std::uint64_t revision = 0;
   Json legacy_progress;
   std::uint64_t folder_revision = machine::kAnyPosition;  // for declare(): see RecordWrite

@@ -1,6 +1,7 @@
 #include "tools/ringroad-gateway/jetstream/consumer.h"
 
 #include "absl/time/time.h"
+#include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/stored_message.h"
 

@@ -83,7 +83,6 @@ Task<StreamState> Engine::describe(std::string stream) {
   StreamState state{.id = machine::StreamId{reply.answer().value}};
   if (!reply.reader().take(state.index)) co_return unavailable();
   state.last_key = text_in(std::exchange(state.index.last_key, {}));
-  state.has_short_commands = reply.reader().next().skip >= machine::kLevelBounds.value;
   co_return state;
 }
 
@@ -152,11 +151,7 @@ Task<std::uint64_t> Engine::erase(std::string stream, std::string filter, std::u
 }
 
 Task<> Engine::shorten_key_window(std::string stream, Nanos window) {
-  // A node of an earlier release would take the command for a malformed one.
-  const StreamState state = co_await describe(stream);
-  if (state.has_short_commands)
-    co_await ask(
-        {.kind = machine::Kind::kShortenKeyWindow, .key = bytes_in(stream), .time = window});
+  co_await ask({.kind = machine::Kind::kShortenKeyWindow, .key = bytes_in(stream), .time = window});
   co_return Done{};
 }
 

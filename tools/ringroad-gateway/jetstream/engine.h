@@ -18,10 +18,9 @@ struct StreamState {
   machine::StreamId id;
   machine::IndexItem index;  // without its key
   std::string last_key;
-  bool has_short_commands = false;  // the cluster has level 6
 };
 
-// `reason` is the node's text for a limit of the cluster. Earlier releases send none.
+// `reason` is the node's text for a limit of the cluster. It may be empty.
 Refusal refusal_of(machine::Rejection rejection, std::uint64_t value, std::string_view reason = {});
 Refusal refusal_of(const agent::Reply& reply);
 
@@ -47,7 +46,7 @@ class Engine {
   // Returns how many entries have gone.
   Task<std::uint64_t> erase(std::string stream, std::string filter, std::uint64_t first,
                             std::uint64_t last);
-  // Applies the window to the stored message ids. Below level 6 they keep their own.
+  // Applies the window to the stored message ids.
   Task<> shorten_key_window(std::string stream, Nanos window);
 
  private:

@@ -225,7 +225,7 @@ void JetStream::end_turn(const std::string& directory) {
   waiting.pop_front();
 }
 
-// They are not refused, because clients set them by default, and 0.3.0 accepted them.
+// They are not refused, because clients set them by default.
 void JetStream::warn_of_unused_settings(const Json& config) {
   for (const char* const name :
        {"storage", "compression", "placement", "mem_storage", "direct", "sample_freq"}) {

@@ -1,9 +1,7 @@
 #include "tools/ringroad-gateway/jetstream/migration.h"
 
-#include "dataplane/base/gateway_name.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/stored_message.h"
-#include "tools/ringroad-gateway/jetstream/thread.h"
 
 namespace ringroad::gateway {
 namespace {
@@ -63,22 +61,6 @@ struct Progress {
   agent::Buffer pending;
 };
 
-// The gateways that have a key of the directory with that prefix.
-Task<std::set<std::string>> gateways_below(Engine& engine, std::string prefix) {
-  const std::string from = cat(prefix, kGatewayNamePrefix), end = agent::end_of(from);
-  const agent::Reply reply = co_await engine.ask({.kind = machine::Kind::kRange,
-                                                  .flags = machine::kKeysOnly,
-                                                  .key = bytes_in(from),
-                                                  .end = bytes_in(end)});
-  std::set<std::string> names;
-  machine::AnswerReader reader = reply.reader();
-  for (machine::KeyItem item; reader.take(item);) {
-    std::string_view rest = text_in(item.key).substr(prefix.size());
-    names.emplace(take_until(rest, ' '));
-  }
-  co_return names;
-}
-
 // A work queue has its state in its jobs. A consumer of an earlier topic begins anew.
 Task<Progress> progress_of(Engine& engine, StreamPointer stream, ConsumerPointer consumer) {
   if (!consumer->is_legacy() || stream->is_queue()) co_return Progress();
@@ -109,21 +91,6 @@ Task<> await_import(agent::Line& line, Engine& engine, std::string bucket) {
 
 }  // namespace
 
-// A gateway that starts or stops lacks its mark for a moment.
-Task<> require_no_earlier_gateway(Engine& engine) {
-  for (int looks = 1;; ++looks) {
-    std::set<std::string> earlier = co_await gateways_below(engine, std::string(kAgentNames));
-    const std::set<std::string> upgraded =
-        co_await gateways_below(engine, cat(kAgentPatterns, kEngineTopic, " "));
-    for (const std::string& name : upgraded) earlier.erase(name);
-    if (earlier.empty()) co_return Done{};
-    if (looks == 10)
-      co_return Refusal{503, 10008,
-                        cat(*earlier.begin(), " runs an earlier release; fix: upgrade it")};
-    co_await engine.pause(milliseconds(50));
-  }
-}
-
 Task<> migrate_stream(agent::Line& line, Engine& engine, StreamPointer stream, bool may_create) {
   const std::string name = stream->key();
   const agent::Reply found =
@@ -132,7 +99,6 @@ Task<> migrate_stream(agent::Line& line, Engine& engine, StreamPointer stream, b
   if (!found.ok() && !refusal_of(found).is_outdated) co_return refusal_of(found);
   if (is_missing && !may_create && !stream->is_legacy)
     co_return Refusal{503, 10077, cat(agent::stream_words(name), ": there is none")};
-  if (stream->is_legacy) co_await require_no_earlier_gateway(engine);
   if (!found.ok() || stream->is_legacy) {
     std::uint64_t first = is_missing ? stream->settings.first_sequence : stream->legacy_first;
     // Revisions keep growing.

@@ -1,4 +1,5 @@
 // Messages into streams. Their headers become the terms of a post, and the engine decides on them.
+#include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/jetstream.h"
 #include "tools/ringroad-gateway/jetstream/stored_message.h"

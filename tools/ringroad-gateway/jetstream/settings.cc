@@ -208,13 +208,6 @@ bool is_asset_name(std::string_view name) {
          name.find_first_of(" .*>/\\") == std::string_view::npos;
 }
 
-std::optional<Nanos> parse_duration(std::string_view text) {
-  absl::Duration duration;
-  if (!absl::ParseDuration(std::string(text), &duration) || duration < absl::ZeroDuration())
-    return std::nullopt;
-  return std::min(Nanos{absl::ToInt64Nanoseconds(duration)}, machine::kKeptTimeMax);
-}
-
 std::string time_text(Nanos time) {
   if (time == Nanos{}) return "0001-01-01T00:00:00Z";
   return absl::FormatTime("%Y-%m-%dT%H:%M:%E*SZ", absl::FromUnixNanos(time.count),
@@ -299,7 +292,7 @@ std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings)
   return lack.empty() ? fault_of_subjects(settings) : bad_stream(not_offered(lack));
 }
 
-// Earlier releases did not store these settings, and programs create their streams at each start.
+// A stored stream may lack these settings, and programs create their streams at each start.
 bool is_same_request(const StreamSettings& stream, const StreamSettings& asked) {
   Json one = stream.json, other = asked.json;
   for (const char* const name : {"compression", "placement", "consumer_limits"}) {

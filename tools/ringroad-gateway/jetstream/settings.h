@@ -68,8 +68,6 @@ std::optional<Refusal> fault_of_change(const ConsumerSettings& from, const Consu
 
 // Of a stream or a consumer.
 bool is_asset_name(std::string_view name);
-// As Go writes it, such as "1m30s". None: it is malformed, or negative.
-std::optional<Nanos> parse_duration(std::string_view text);
 // RFC 3339, of nanoseconds since 1970. 0 is Go's zero time.
 std::string time_text(Nanos time);
 

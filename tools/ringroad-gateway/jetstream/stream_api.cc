@@ -174,7 +174,7 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
   if (!stream.lets_manage(may)) co_return stream.denied();
   if (stream.is_bucket() && stream.revision == 0 && settings.json["retention"] == "workqueue")
     co_return bad_stream(not_offered("a bucket that is a work queue"));
-  // Release 0.4.0 accepted it, and clients send a stream's settings back with each update.
+  // A stored stream may have it, and clients send a stream's settings back with each update.
   const auto has_mirror_direct = [](const Stream* one) {
     return one != nullptr && Fields(one->settings.json).is_set("mirror_direct");
   };
@@ -200,21 +200,13 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
     declaration.keep.copies = static_cast<std::uint8_t>(settings.copies);
     declaration.settings |= machine::kSetsCopies;
   }
-  if (stream.revision == 0) co_await require_no_earlier_gateway(engine_);
   co_await declare(line_, engine_, stream, declaration);
   co_await catch_up();
   const StreamPointer written = std::make_shared<Stream>(stream);
   co_return co_await info_of(written, false);
 }
 
-// Below level 6, one command would delete all keys of a bucket. So they go first, in steps.
 Task<Json> JetStream::delete_stream(Request& request) {
-  if (request.stream->is_bucket()) {
-    Task<StreamState> state = engine_.describe(request.stream->key());
-    co_await state.refusal();
-    if (!state.value().has_short_commands)
-      co_await engine_.erase(request.stream->key(), std::string(), 1, kStreamEnd).refusal();
-  }
   co_await declare(line_, engine_, *request.stream, {.removes = true});
   co_await catch_up();
   co_return success();

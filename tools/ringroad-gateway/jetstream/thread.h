@@ -10,7 +10,7 @@
 
 namespace ringroad::gateway {
 
-// Each gateway follows it. That tells it from those of earlier releases (migration.h).
+// Each gateway follows it. The previous release's gateways create no stream while one does not.
 inline constexpr char kEngineTopic[] = "$RINGROAD.ENGINE";
 
 class JetStreamThread {

@@ -25,6 +25,7 @@ using nlohmann::json;
 
 constexpr std::size_t kInputPieceBytes = 64 * 1024;
 constexpr std::size_t kBlankBytesMax = 1024;  // around the largest entry
+constexpr const char* kNotText = "not UTF-8; fix: convert it, or use --file or --as hex for bytes";
 
 Option form_option(const std::string& help) {
   return {"--as", help, "FORM", Source::kNothing, {"text", "hex"}};
@@ -192,16 +193,13 @@ absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::stri
   const auto has_more = append_input(session_, STDIN_FILENO, "standard input", line_);
   if (!has_more.ok()) return has_more.status();
   is_at_end_ = !*has_more;
-  const bool is_first = count_ == 0;
-  if (is_first && line_.size() >= 4 && is_utf16(line_)) return refuse(kUtf16Fault);
   const auto add_line = [&](std::string_view line) {
     if (line.ends_with('\r')) line.remove_suffix(1);
+    if (!is_utf8_text(line)) return refuse(kNotText);
     return add(std::string(count_ == 0 ? without_byte_order_mark(line) : line), bytes_max, entries);
   };
-  const char line_end = is_first && is_at_end_ ? line_end_of(line_) : '\n';
-  const std::size_t from = line_end == '\n' ? searched : 0;
   std::size_t begin = 0;
-  for (std::size_t end = 0; (end = line_.find(line_end, std::max(begin, from))) != line_.npos;
+  for (std::size_t end = 0; (end = line_.find('\n', std::max(begin, searched))) != line_.npos;
        begin = end + 1) {
     auto status = add_line(std::string_view(line_).substr(begin, end - begin));
     if (!status.ok()) return status;
@@ -209,10 +207,6 @@ absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::stri
   line_.erase(0, begin);
   // A line without an end is the last one, or one that add() refuses.
   const bool is_too_long = line_.size() > (is_hex_ ? 2 : 1) * bytes_max + kBlankBytesMax;
-  if (is_too_long && is_first && line_.find('\r') != line_.npos) {
-    return refuse(cat("larger than ", with_commas(bytes_max),
-                      R"( bytes; fix: if CR ends its lines, pipe it through tr '\r' '\n')"));
-  }
   if (is_too_long) return add(std::exchange(line_, {}), bytes_max, entries);
   if (!is_at_end_ || without_byte_order_mark(line_).empty()) return absl::OkStatus();
   return add_line(std::exchange(line_, {}));
@@ -221,7 +215,7 @@ absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::stri
 absl::Status EntryReader::add(std::string entry, std::size_t bytes_max,
                               std::vector<std::string>& entries) {
   if (is_hex_ && entry.size() <= 2 * bytes_max + kBlankBytesMax) {
-    if (is_utf16(entry)) return refuse(kUtf16Fault);
+    if (!is_utf8_text(entry)) return refuse(kNotUtf8);
     entry = normalized_text(entry);
     absl::StripAsciiWhitespace(&entry);
   }

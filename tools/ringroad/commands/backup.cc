@@ -216,12 +216,10 @@ absl::Status jump_past(Session& session, const RegistryBackup& backup, bool if_b
   const auto answer =
       ask_consensus(session, "registry.jump", {{"revision", revision}, {"if_behind", if_behind}});
   const bool is_denied = absl::IsPermissionDenied(answer.status());
-  const bool is_unknown = message_of(answer.status()).ends_with(kEarlierRelease);
-  if (!answer.ok() && !is_denied && !is_unknown) return answer.status();
+  if (!answer.ok() && !is_denied) return answer.status();
   if (!answer.ok() || !flag_of(*answer, "supported")) {
-    session.tell(
-        cat("revisions and fencing numbers do not jump ahead: that needs ",
-            is_denied ? "an unrestricted user" : "Raft, and a release after 0.4.0 on all members"));
+    session.tell(cat("revisions and fencing numbers do not jump ahead: that needs ",
+                     is_denied ? "an unrestricted user" : "Raft"));
   }
   return absl::OkStatus();
 }

@@ -38,7 +38,7 @@ absl::StatusOr<std::uint64_t> copy_pages(Session& session, backup::FileWriter& f
   const auto begun = ask_consensus(session, "backup.begin");
   if (!begun.ok()) return begun.status();
   const Nanos round_trip = monotonic_now() - begun_at;
-  const std::uint64_t read_bytes_max = count_of(*begun, "read_bytes_max");  // 0: an earlier release
+  const std::uint64_t read_bytes_max = count_of(*begun, "read_bytes_max");
   backup::Meter meter("written", [&](const std::string& line) { session.tell(line); });
   std::uint64_t next = 1, lost = 0, read_bytes = kReadBytesMin;
   std::string bytes;
@@ -46,7 +46,7 @@ absl::StatusOr<std::uint64_t> copy_pages(Session& session, backup::FileWriter& f
     if (session.interrupts.stop_signal() != 0) return interrupted();
     json params = {{"backup", count_of(*begun, "backup")}, {"page", next}};
     read_bytes = std::min(read_bytes, read_bytes_max);
-    if (read_bytes > 0) params["bytes"] = read_bytes;
+    params["bytes"] = read_bytes;
     const Nanos asked_at = monotonic_now();
     const auto answer = ask_consensus(session, "backup.read", params);
     // The node begins only after the snapshot that it is writing.

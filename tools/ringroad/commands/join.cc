@@ -76,7 +76,7 @@ struct Token {
 absl::StatusOr<Token> parse_token(Session& session, const std::string& word) {
   const auto bytes = word_or_input(session, word, 1 << 20, "which no token is");
   if (!bytes.ok()) return bytes.status();
-  if (is_utf16(*bytes)) return absl::InvalidArgumentError(cat("TOKEN: ", kUtf16Fault));
+  if (!is_utf8_text(*bytes)) return absl::InvalidArgumentError(cat("TOKEN: ", kNotUtf8));
   const std::string text = normalized_text(*bytes);
   const std::vector<std::string> parts = absl::StrSplit(absl::StripAsciiWhitespace(text), '/');
   if (parts.size() == 3 && parse_remote(parts[0])) return Token{parts[0], parts[1], parts[2]};

@@ -114,7 +114,7 @@ absl::Status run_program(const std::vector<std::string>& command) {
   return absl::FailedPreconditionError(cat(join(command, " "), ": failed; see its message above"));
 }
 
-// Also for a card that is bound already: an earlier release, or driverctl, kept no records.
+// Also for a card that is bound already: driverctl keeps no records.
 absl::Status change_binding(const CardBinding& binding) {
   if (binding.command.empty() && !binding.card.is_bifurcated() && Advice().is_in_container())
     return absl::OkStatus();

@@ -111,7 +111,7 @@ Written send_all(const Session& session, const Agent& agent, const std::string& 
   return written;
 }
 
-// The ids go to stderr, since scripts of earlier releases read the line on stdout.
+// The ids go to stderr, since scripts read the line on stdout.
 absl::StatusOr<ExitCode> print_submitted(Session& session, const Given& given, Written total) {
   json answer = {{"schema_version", 1}, {"name", given.text("QUEUE")}, {"count", total.count}};
   if (total.first != 0) answer["first_id"] = total.first;

@@ -233,12 +233,10 @@ ExitCode judge(const json& answer) {
   return is_well ? ExitCode::kOk : ExitCode::kUnhealthy;
 }
 
-// "node 3 is removed; voters: 1, 2". A control process of an earlier release answers when the
-// change has begun, and names no voters.
+// "node 3 is removed; voters: 1, 2".
 std::string change_text(const json& answer) {
   const std::string text =
       cat("node ", count_of(answer, "node_id"), " ", text_of(answer, "change"));
-  if (!child_of(answer, "voters").is_array()) return cat(text, "; next: ringroad raft status\n");
   const json& learners = list_of(answer, "learners");
   const std::string survival =
       child_of(answer, "liars_max").is_number()
@@ -308,10 +306,9 @@ absl::StatusOr<ExitCode> remove_member(Session& session, const Given& given) {
         "the node that answers",
         printable(roots.front().is_string() ? roots.front().get<std::string>() : ""));
   if (linked.empty()) return ExitCode::kOk;
-  return absl::FailedPreconditionError(
-      cat("these nodes still have a link to node ", node, ": ", ids_text(linked),
-          "; fix: start their control processes, or copy crl.pem to them if they run release 0.4.0 "
-          "or earlier"));
+  return absl::FailedPreconditionError(cat("these nodes still have a link to node ", node, ": ",
+                                           ids_text(linked),
+                                           "; fix: start their control processes"));
 }
 
 Run changing(const char* method) {

@@ -157,14 +157,13 @@ void print_event(Session& session, const json& event) {
 }
 
 // The revision behind the present one, where a watch begins that is to tell of the future. 0: the
-// node's control process is of an earlier release, and begins itself.
+// node chooses it.
 absl::StatusOr<std::uint64_t> next_revision(Session& session, const Given& given) {
   const auto page = ask_consensus(session, "registry.range",
                                   {{"prefix", bytes_json(given.text("KEY"))}, {"limit", 1}});
   if (absl::IsPermissionDenied(page.status())) return 0;  // /rights may allow just the one key
   if (!page.ok()) return page.status();
-  const bool is_told = child_of(*page, "registry_revision").is_number();
-  return is_told ? count_of(*page, "registry_revision") + 1 : 0;
+  return count_of(*page, "registry_revision") + 1;
 }
 
 // Whether a watch outlives it: the node restarts, or has no leader.

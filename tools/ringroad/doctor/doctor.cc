@@ -50,8 +50,7 @@ constexpr std::array kChecks = {
 }  // namespace
 
 Parted part_mend(std::string_view sentence, std::string mend) {
-  // Nodes of 0.4.0 and earlier send the other label.
-  const std::size_t at = std::min(sentence.find("fix: "), sentence.find("mend: "));
+  const std::size_t at = sentence.find("fix: ");
   if (at == std::string_view::npos) return {std::string(sentence), std::move(mend)};
   const std::string_view text = sentence.substr(0, at);
   return {std::string(text.substr(0, text.find_last_not_of("; \n") + 1)),

@@ -22,7 +22,7 @@ struct Finding {
   std::string mend;  // the command that mends it; empty when it is ok, or nothing does
 };
 
-// Parts "what is so; mend: the command". `mend` is what it is without one in the sentence.
+// Parts "what is so; fix: the command". `mend` is what it is without one in the sentence.
 struct Parted {
   std::string text, mend;
 };

@@ -146,7 +146,6 @@ void check_link_mtu(const Machine& machine, Findings& findings) {
   if (!is_told(machine, findings)) return;
   std::vector<std::string> agreed;
   bool any = false;
-  bool is_measured = true;
   for (const json& link : list_of(machine.links(), "links")) {
     const std::uint64_t peer = count_of(link, "peer_id");
     const std::uint64_t frame = count_of(link, "frame_bytes_max"),
@@ -155,8 +154,7 @@ void check_link_mtu(const Machine& machine, Findings& findings) {
         theirs > frame ? frame : std::max(frame, own_frame_bytes(machine, link));
     if (frame == 0 || theirs == 0) continue;  // not up: another line says so
     const std::uint64_t path = count_of(link, "path_frame_bytes");
-    is_measured = is_measured && path != 0;  // an older node does not tell
-    if (path != 0 && path + kRecordSlotBytes <= frame) {
+    if (path + kRecordSlotBytes <= frame) {
       any = true;
       findings.warning(
           cat("the path to node ", peer, " carries frames of ", path,
@@ -180,11 +178,10 @@ void check_link_mtu(const Machine& machine, Findings& findings) {
             ", if its network carries that"));
   }
   if (any) return;
-  findings.ok(agreed.empty() ? "no link is up whose ends could be compared"
-                             : cat("both ends are alike with node", agreed.size() == 1 ? " " : "s ",
-                                   join(agreed, ", "),
-                                   is_measured ? ", and what is between carries their frames"
-                                               : "; what is between is not measured"));
+  findings.ok(agreed.empty()
+                  ? "no link is up whose ends could be compared"
+                  : cat("both ends are alike with node", agreed.size() == 1 ? " " : "s ",
+                        join(agreed, ", "), ", and what is between carries their frames"));
 }
 
 }  // namespace ringroad::cli

@@ -98,8 +98,7 @@ std::string peer_fault(const json& peer) {
   if (answer == "watches") return "";
   return cat("node ", count_of(peer, "peer_id"),
              answer == "busy" ? " takes part in another trace"
-                              : " does not answer: its control process is away, or of an older "
-                                "release");
+                              : " does not answer: its control process is away");
 }
 
 // The limits of the figures, a line each.
@@ -116,15 +115,6 @@ std::string limits_text(const json& answer, const Look& look) {
       note(cat("node ", count_of(peer, "peer_id"),
                " has another clock: \"wire\" is half of the link's round trip"));
     }
-  }
-  const auto lacks_program = [](const json& message) {
-    return !child_of(message, "stages_nanoseconds").contains("program");
-  };
-  const json& messages = list_of(answer, "messages");
-  if (!messages.empty() && std::ranges::all_of(messages, lacks_program)) {
-    note(
-        "program and ring are not known: the programs use a libringroad of an older release; "
-        "fix: restart them with today's");
   }
   return text;
 }

@@ -75,8 +75,7 @@ absl::StatusOr<json> await_consensus(Session& session, const std::string& method
   params["timeout_seconds"] = timeout_seconds;
   const auto client = control_of(session);
   if (!client.ok()) return ask_dataplane(session, client.status(), method, params);
-  // Control of an earlier release takes twice the time for a watch from now on.
-  auto answer = (*client)->call(method, params, 2 * timeout_seconds + kGraceSeconds);
+  auto answer = (*client)->call(method, params, timeout_seconds + kGraceSeconds);
   if (!answer.ok() && !is_rpc_error(answer.status())) session.hang_up();
   // It also waits for a few watches only. Further ones of this machine ask the dataplane.
   const auto target = session.target();

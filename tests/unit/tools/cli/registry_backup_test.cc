@@ -54,7 +54,7 @@ TEST(RegistryBackup, ComesBackAsItWas) {
   EXPECT_EQ(back->leased(), 1U);
 }
 
-// Restore of the first release reads these lines, and so may people's scripts.
+// People's scripts may read these lines.
 TEST(RegistryBackup, HasALineForEachKey) {
   EXPECT_EQ(
       write_backup(sample()),

@@ -146,7 +146,7 @@ TEST(ExitCodes, AMethodThatTheNodeLacksTellsOfItsRelease) {
   const json error = {{"code", -32601}, {"message", "no method; did you mean another?"}};
   const auto status = status_of_rpc_error(error);
   EXPECT_EQ(exit_code_of(status), ExitCode::kFailed);
-  EXPECT_EQ(status.message(), kEarlierRelease);
+  EXPECT_EQ(status.message(), kControlIsOlder);
 }
 
 TEST(ExitCodes, AnErrorThatIsNoneIsAFailure) {

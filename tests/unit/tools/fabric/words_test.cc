@@ -10,14 +10,14 @@ namespace ringroad::fabric {
 namespace {
 
 TEST(Words, DurationsWantAUnit) {
-  EXPECT_EQ(parse_duration("250ns"), Nanos{250});
-  EXPECT_EQ(parse_duration("50us"), microseconds(50));
-  EXPECT_EQ(parse_duration("1.5ms"), microseconds(1'500));
-  EXPECT_EQ(parse_duration("2s"), seconds(2));
-  EXPECT_EQ(parse_duration("0"), Nanos{});
+  EXPECT_EQ(parse_delay("250ns"), Nanos{250});
+  EXPECT_EQ(parse_delay("50us"), microseconds(50));
+  EXPECT_EQ(parse_delay("1.5ms"), microseconds(1'500));
+  EXPECT_EQ(parse_delay("2s"), seconds(2));
+  EXPECT_EQ(parse_delay("0"), Nanos{});
   for (const char* bad :
        {"", "5", "-5us", "5 us", "us", "1..5us", "1e3us", "3601s", "nan", "5xs"}) {
-    EXPECT_EQ(parse_duration(bad), std::nullopt) << bad;
+    EXPECT_EQ(parse_delay(bad), std::nullopt) << bad;
   }
 }
 
@@ -43,7 +43,7 @@ TEST(Words, SharesRatesBytesAndCounts) {
 
 TEST(Words, WhatIsPrintedIsReadBackTheSame) {
   for (const std::int64_t ns : {0ll, 1ll, 250ll, 50'000ll, 1'500'000ll, 2'000'000'000ll}) {
-    EXPECT_EQ(parse_duration(format_duration(Nanos{ns})), Nanos{ns});
+    EXPECT_EQ(parse_delay(format_duration(Nanos{ns})), Nanos{ns});
   }
   for (const std::uint32_t ppm : {0u, 1u, 500u, 2'500u, 123'456u, 1'000'000u}) {
     EXPECT_EQ(parse_ppm(format_ppm(ppm)), ppm) << format_ppm(ppm);

@@ -160,7 +160,7 @@ TEST_F(Founded, AFoundingThatCannotBeReadIsRefusedWithItsCause) {
   std::ofstream(path(0, "")) << founding_ << "voter 9 00\n";
   EXPECT_THAT(refusal_of(options_of(2, 2)), HasSubstr("line 10: "));
   std::ofstream(path(0, "")) << "\xff\xfer";
-  EXPECT_THAT(refusal_of(options_of(2, 2)), HasSubstr("UTF-16"));
+  EXPECT_THAT(refusal_of(options_of(2, 2)), HasSubstr("not UTF-8"));
 }
 
 }  // namespace
