@@ -61,6 +61,7 @@ ENUMERATIONS = [
 ]
 
 YES, NO, CARE = "yes", "no", "with care"
+OTHER_VERSION = "Restart the older one of program and node ([more](compatibility.md#programs))."
 # Whether a retry helps, and what to do. It has every constant of ENUMERATIONS whose value is not 0.
 ADVICE = {
     "DIST_AGENT_TIMEOUT": (CARE, "For a batch, `written` is the number of entries known to be "
@@ -112,8 +113,7 @@ ADVICE = {
                                    "process; services need consensus. If the control process "
                                    "closed the connection, the service may already be registered. "
                                    "It is safe to register it again."),
-    "DIST_NET_VERSION": (NO, "Use the same release for the library and the node "
-                             "([compatibility](compatibility.md))."),
+    "DIST_NET_VERSION": (NO, OTHER_VERSION),
     "DIST_NET_TIMEOUT": (CARE, "A proposal or a service registration may still take effect. For a "
                                "wait, it means that no event arrived."),
     "DIST_NET_NO_CONSENSUS": (CARE, "Use a node with working consensus. A proposal may be in the "
@@ -178,7 +178,7 @@ ADVICE = {
     "DIST_REGISTRY_TRANSFERRING": (YES, "Retry after a delay."),
     "DIST_REGISTRY_DRAINING": (NO, "Use another node, or run `ringroad node undrain`."),
     "DIST_REGISTRY_NOT_VOTER": (NO, "Name a voter, or run `ringroad cluster promote` first."),
-    "DIST_REGISTRY_OTHER_VERSION": (NO, "Use the same release for the library and the node."),
+    "DIST_REGISTRY_OTHER_VERSION": (NO, OTHER_VERSION),
     "DIST_REGISTRY_OTHER_CHANGE": (YES, "Wait until that change is done."),
     "DIST_REGISTRY_LOSES_QUORUM": (NO, "Start the voters that are down first."),
     "DIST_REGISTRY_NEEDS_OTHERS": (NO, "Request the same change on more voters."),
