@@ -92,13 +92,22 @@ void RaftReplica::maybe_raise_level() {
     greet_members();
     std::erase_if(awaiting_level_, [this](RequestSlot slot) { return !requests_.find(slot); });
   }
-  // A leader that is behind may have yet to apply the level, or a change of members.
-  if (raft_->role() != raft::Role::kLeader || !is_up_to_date()) return;
-  const std::pair proposal{raft_->term(), common_level()};
-  if (proposal.second > machine_->level() && proposal > raised_ &&
-      propose_own({.kind = machine::Kind::kRaiseLevel, .level = proposal.second})) {
-    raised_ = proposal;
+  // A member that is behind may have yet to apply the level, or a change of members.
+  if (!may_propose() || !is_up_to_date()) return;
+  if (raft_->role() == raft::Role::kLeader) {
+    const std::pair proposal{raft_->term(), common_level()};
+    if (proposal.second > machine_->level() && proposal > raised_ && propose_level(proposal.second))
+      raised_ = proposal;
+  } else if (machine_->level() < machine::kLevelPrevious) {
+    // A leader of the previous release does not raise it while a member is away.
+    if (now_ >= follower_raises_at_ && propose_level(machine::kLevelPrevious))
+      follower_raises_at_ = kNever;
+    follower_raises_at_ = std::min(follower_raises_at_, now_ + timeout());
   }
+}
+
+bool RaftReplica::propose_level(machine::Level level) {
+  return propose_own({.kind = machine::Kind::kRaiseLevel, .level = level});
 }
 
 }  // namespace ringroad::consensus

@@ -170,6 +170,7 @@ class RaftReplica final : public Replica {
   void greet_members();
   machine::Level common_level() const;
   void maybe_raise_level();
+  bool propose_level(machine::Level level);
 
   // raft_history.cc
   const machine::ClusterRecord& cluster() const { return machine_->state().cluster; }
@@ -279,7 +280,7 @@ class RaftReplica final : public Replica {
   raft::NodeSet greeted_;
   std::array<machine::Level, kNodesMax + 1> levels_{};  // that the members know; 0: not heard
   Nanos founded_at_ = kNever;  // when this node became the first leader of an empty log
-  Nanos greet_at_, greet_again_at_;
+  Nanos greet_at_, greet_again_at_, follower_raises_at_ = kNever;
   std::pair<Term, machine::Level> raised_;  // the latest proposal of this node
 
   std::uint64_t history_to_propose_ = 0;  // random
