@@ -156,6 +156,7 @@ absl::StatusOr<bool> serve(Files& files, int stop, ServiceNotifier& notifier) {
   if (!has_changed) notifier.stopping();
   (*jetstream)->dismiss("409 Server Shutdown");
   server.leave();
+  if (!server.failure().empty()) return absl::UnavailableError(server.failure());
   return has_changed;
 }
 

@@ -1,8 +1,12 @@
 #!/usr/bin/env python3
 """Three nodes with gateways: clients meet agents and each other, and outlive a node."""
 
+import contextlib
 import json
+import os
 import signal
+import socket
+import struct
 import sys
 
 from gateway_scene import HERE, Gateways, Message, Wire, connect, harness
@@ -170,6 +174,30 @@ def test_default_clients_keep_all_that_was_confirmed_while_nodes_are_killed(scen
     gateways.programs[await_phase(1)].kill()
     gateways.nodes[await_phase(2)].kill()
     assert client.finish(180) == 0, client.tail()
+
+
+def test_a_gateway_and_an_agent_end_when_their_node_returns_as_another_version(scene):
+    gateways = Gateways(scene)
+    scene.offer_python_client()
+    agent = scene.start_ready("agent", [
+        "env", "RINGROAD_NODE=1", *scene.python(), "-uc",
+        "import ringroad; news = ringroad.Agent('a').follow('news'); print('ready'); next(news)"])
+    gateways.nodes[1].kill()
+    gateways.nodes[1].finish()
+    os.unlink(scene.path("node-1.sock"))
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as node:
+        node.bind(scene.path("node-1.sock"))
+        node.listen()
+        node.settimeout(0.1)
+
+        def refuse_one():
+            with contextlib.suppress(OSError), node.accept()[0] as program:
+                program.recv(1024)
+                program.send(struct.pack("III", 4, 12, 1))  # an Answer with Reply::kVersion
+            return not agent.alive() and not gateways.programs[1].alive()
+        wait(refuse_one, 60, "both to end")
+    for program in agent, gateways.programs[1]:
+        assert program.finish() == 1 and "fix: restart the program" in program.text(), program.tail()
 
 
 if __name__ == "__main__":

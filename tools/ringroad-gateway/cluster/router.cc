@@ -309,10 +309,10 @@ void Router::receive(Nanos now) {
   for (std::size_t i = 0; i < kBurstsAtOnce; ++i) {
     std::array<const dist_agent_message_t*, kBurst> events;
     std::size_t count = 0;
-    if (dist_agent_next_many(cluster_.listener.get(), 0, events.data(), events.size(), &count) !=
-        DIST_AGENT_OK) {
-      return;
-    }
+    const dist_agent_error_t error =
+        dist_agent_next_many(cluster_.listener.get(), 0, events.data(), events.size(), &count);
+    if (error == DIST_AGENT_UNAVAILABLE) failure_ = dist_agent_last_error();
+    if (error != DIST_AGENT_OK) return;
     for (const auto* const event : std::span(events).first(count)) on_event(*event, now);
     dist_agent_release_many(events.data(), count);
   }

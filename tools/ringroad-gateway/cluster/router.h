@@ -36,6 +36,8 @@ class Router {
 
   // When the loop's bell has rung: delivers what the cluster and the other threads have sent.
   void receive(Nanos now);
+  // Why nothing more will come from the cluster; empty while it can.
+  const std::string& failure() const { return failure_; }
   // At the end of each pass: hands the cluster what is for it. Returns when to call it again.
   Nanos flush(Nanos now);
   // After flush(): sends the PONGs whose subscriptions are announced. Returns when to call it
@@ -91,6 +93,7 @@ class Router {
   std::size_t posts_bytes_ = 0;
   Queues used_queues_ = 0;
   bool has_left_letters_ = false;
+  std::string failure_;
   bool has_new_interest_ = false;   // in this pass
   Nanos new_group_since_ = kNever;  // until the next announcement
   // The latest answer of the library, which holds for one pass.

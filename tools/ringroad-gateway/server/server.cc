@@ -155,7 +155,7 @@ bool Server::poll(Nanos until) {
     write_backlogs();
   }
   if (has_paused_) resume_paused();
-  return goes_on;
+  return goes_on && failure().empty();
 }
 
 // ---- coming in ----

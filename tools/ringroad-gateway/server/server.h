@@ -26,6 +26,8 @@ class Server final : Broker::Host {
 
   // One pass. It waits for work until `until` at most. False: the gateway is to end.
   bool poll(Nanos until);
+  // Empty, unless it ends because it cannot go on.
+  const std::string& failure() const { return router_.failure(); }
   // About once a second. Without a quorum and other gateways, it sends its clients elsewhere.
   void tick(Nanos now, bool has_quorum);
   // The next tick without a quorum will send the clients elsewhere.
