@@ -78,7 +78,8 @@ def test_a_cluster_backup_waits_for_a_snapshot_unless_it_has_a_timeout(
         return {"schema_version": 1, "more": False, "expected_bytes": 1,
                 "pages": [{"stream": 0, "lost_entries": 0, "base64": "AA=="}]}  # fmt: skip
 
-    cli.fake.answers["backup.begin"] = lambda *_: {"schema_version": 1, "backup": 7}
+    cli.fake.answers["backup.begin"] = lambda *_: {"schema_version": 1, "backup": 7,
+                                                   "read_bytes_max": 1 << 20}
     cli.fake.answers["backup.read"] = read
     cli.run("cluster", "backup", scene.path("file"), "--timeout", "3", code=6)
     told = cli.run("cluster", "backup", scene.path("file"))

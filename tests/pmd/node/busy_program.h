@@ -54,7 +54,7 @@ class BusyProgram final : public Endpoint {
   void publish() override {}
   bool arm() override { return true; }
   void disarm() override {}
-  Endpoint* on_lane(std::size_t) override { return this; }
+  Endpoint* on_lane(std::size_t) override { return &other_lanes_; }
 
   std::uint64_t ended() const { return outcomes[1] + outcomes[2] + outcomes[3] + outcomes[4]; }
 
@@ -65,6 +65,20 @@ class BusyProgram final : public Endpoint {
   std::array<std::uint64_t, 5> outcomes{};
 
  private:
+  struct OtherLanes final : Endpoint {
+    explicit OtherLanes(BusyProgram& owner) : program(owner) {}
+    DeliverResult on_message(const InboundMessage& message) override {
+      return program.on_message(message);
+    }
+    void on_outcome(NodeId, std::uint64_t, Outcome) override {}
+    std::uint32_t poll(Nanos, Sender&) override { return 0; }
+    void publish() override {}
+    bool arm() override { return true; }
+    void disarm() override {}
+
+    BusyProgram& program;
+  };
+
   bool send(std::uint8_t priority, Sender& sender) {
     const std::size_t slot = priority * kSlots + free_[priority].back();
     std::byte* const payload = &payloads_[slot * kBytes];
@@ -90,6 +104,7 @@ class BusyProgram final : public Endpoint {
   std::array<std::vector<std::size_t>, kPriorities> free_;
   std::array<std::uint64_t, kPriorities> next_{}, last_{};
   std::mutex delivery_;  // each lane's thread delivers
+  OtherLanes other_lanes_{*this};
 };
 
 }  // namespace ringroad

@@ -193,6 +193,7 @@ Scenario draw_scenario(std::uint64_t seed, Mode mode, TroubleSet allowed) {
   draw_raft(prng, s);
   draw_replica(prng, s);
   draw_faults(prng, s);
+  const bool follows_round_trips = prng.below(4) == 0;
   draw_load(prng, s);
   // Clients that never rest fill a window of four entries. A member that is behind then gets
   // entries exactly as fast as they come, and no protocol lets it catch up.
@@ -200,7 +201,7 @@ Scenario draw_scenario(std::uint64_t seed, Mode mode, TroubleSet allowed) {
   if (!s.is_quiet && raft.append_entries_max == 1) {
     raft.inflight_messages_max = std::max(raft.inflight_messages_max, 16u);
   }
-  raft.follows_round_trips = prng.below(4) == 0 && raft.pre_vote;
+  raft.follows_round_trips = follows_round_trips && raft.pre_vote;
   if (raft.follows_round_trips) s.told_round_trip_max = milliseconds(pick(prng, {60, 300}));
   return s;
 }

@@ -126,10 +126,11 @@ TEST(Config, EveryKindOfPortIsPrintedSoThatItReadsBack) {
 TEST(ConfigFaults, WhatIsNotJsonIsToldByLineAndColumn) {
   EXPECT_EQ(error_of("{\n  \"cpu\": {},\n  \"memory\" {}\n}").find("n.json:3:12: not JSON: "), 0u)
       << error_of("{\n  \"cpu\": {},\n  \"memory\" {}\n}");
-  for (const char* text : {"", " ", "{", "[1,]", "{} {}", "{'a': 1}", "{\"a\": 01}", "\xff",
-                           "{\"a\": \"\xc3\"}", "{\"a\": 1e999}", "// note\n{}", "nul"}) {
+  for (const char* text : {"", " ", "{", "[1,]", "{} {}", "{'a': 1}", "{\"a\": 01}",
+                           "{\"a\": 1e999}", "// note\n{}", "nul"}) {
     EXPECT_EQ(error_of(text).find("n.json:1:"), 0u) << text << ": " << error_of(text);
   }
+  EXPECT_EQ(error_of("{\"a\": \"\xc3\"}"), "n.json: not UTF-8; fix: save it as UTF-8");
   EXPECT_EQ(error_of("[]"), "n.json: /: [] is not a configuration (an object)");
   EXPECT_EQ(error_of("null"), "n.json: /: null is not a configuration (an object)");
 }

@@ -341,6 +341,7 @@ TEST(Replica, ALeaderWhoseLogTakesNoMoreSaysSoAndNotThatItIsUnknown) {
   ReplicaCluster cluster(3, config);
   const std::uint16_t lead = cluster.leader();
   put_many(cluster, lead, 1, "before");
+  cluster.run_for(milliseconds(100));  // its own first entries commit
   cluster.isolate(lead);
   const Nanos patience = config.raft.election_timeout / 3;  // it still leads
   const std::uint64_t first = cluster.ask(lead, machine::put("key", random_value(2000)), patience);

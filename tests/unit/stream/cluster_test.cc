@@ -17,18 +17,14 @@ class Streams : public testing::Test {
   StreamCluster cluster_;
 };
 
-TEST(FirstStream, WaitsForAWordOfEachMemberAndNamesWhoIsAway) {
+TEST(FirstStream, NeedsNoMemberThatIsAway) {
   StreamCluster cluster;
   cluster.kill(3);
-  cluster.leader();
-  const Told refused = cluster.told(1, machine::declare("t"));
-  EXPECT_EQ(refused.answer.status, Status::kUnsupported);
-  EXPECT_THAT(reason_in(refused), HasSubstr("node 3 is away"));
+  EXPECT_TRUE(is_ok(cluster.told(1, machine::declare("t"))));
+  EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelPrevious);
   cluster.start(3);
   cluster.run_for(seconds(1));
   EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelKnown);
-  cluster.kill(3);
-  EXPECT_TRUE(is_ok(cluster.told(1, machine::declare("t"))));
 }
 
 // It knows a new leader before it knows what is committed.
