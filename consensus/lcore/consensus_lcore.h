@@ -174,7 +174,6 @@ class ConsensusLcore final : public RegistryLcore,
   // consensus_peers.cc
   void take_link_changes();
   raft::NodeSet other_members() const;
-  // kDone, or why a request of this size is refused.
   bool has_spare_buffers(NodeId peer) const;
   void share_buffers();
   bool is_urgent(const raft::Message& message) const;

@@ -1,5 +1,5 @@
 // The rules of queues at levels 2 and 3. They must not change: stored logs of those levels are
-// replayed by them, and so is a cluster that has members of those. Pure.
+// replayed by them. Pure.
 #pragma once
 
 #include "consensus/machine/stream.h"

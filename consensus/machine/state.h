@@ -32,8 +32,8 @@ struct State {
   void raise_level(Level to);
   // The time of leases and sessions (downtime.h).
   Nanos uptime() const { return streams.tables().uptime(clock); }
-  // Of the whole state.
   const Rules& rules() const { return streams.tables().rules; }
+  // Of the whole state.
   const Shares& shares() const { return streams.tables().shares; }
   Work& work() const { return streams.tables().work; }
 };

@@ -285,7 +285,7 @@ void DataplaneChannel::on_event(const host::ControlEvent& event) {
     return;
   }
   if (event.kind == host::ControlEventKind::kMessage) {
-    const Nanos came = event.value == 0 ? kNever : Nanos{static_cast<std::int64_t>(event.value)};
+    const Nanos came{static_cast<std::int64_t>(event.value)};
     listener_.on_message(NodeId{event.node}, event.type, {event.payload, event.length}, came);
     return;
   }

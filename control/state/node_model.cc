@@ -525,12 +525,12 @@ LocalFacts NodeModel::local_facts() const {
     LocalFacts::Link fact{
         .peer = link.peer, .up = link.state == LinkState::kUp, .since = link.since};
     fact.is_plain = config_.security.tls_enabled && link.cipher == LinkCipher::kPlain;
-    if (link.is_peer_outdated) {
-      fact.refusal = absl::StrCat("node ", link.peer.value, kOutdatedPeer);
-    } else if (link.encrypts_otherwise) {
+    if (link.encrypts_otherwise) {
       fact.refusal = mismatch_with(link.peer, config_.security.tls_enabled);
     } else if (const auto found = no_secret_.find(link.peer); found != no_secret_.end()) {
       fact.refusal = found->second;
+    } else if (link.is_peer_outdated) {
+      fact.refusal = absl::StrCat("node ", link.peer.value, kOutdatedPeer);
     }
     const LinkRates& rates = link_rates_[link.peer.value];
     if (fact.up) fact.loss = rates.loss.recent();

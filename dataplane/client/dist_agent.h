@@ -39,7 +39,7 @@ typedef enum {
   DIST_AGENT_NOT_FOUND = -8,        /* no such topic or queue */
   DIST_AGENT_LOST = -9,             /* the agent does not lead any more */
   DIST_AGENT_UNAVAILABLE = -10,     /* no node, or no leader, quorum or consensus there */
-  DIST_AGENT_UNSUPPORTED = -11,     /* the cluster does not support streams yet */
+  DIST_AGENT_UNSUPPORTED = -11,     /* the cluster's consensus mode does not support it */
   DIST_AGENT_INTERRUPTED = -12,     /* by dist_agent_interrupt() */
   DIST_AGENT_DISCONNECTED = -13,    /* the agent belongs to the process that forked this one */
   DIST_AGENT_NO_MEMORY = -14,

@@ -326,7 +326,7 @@ dist_agent_error_t dist_agent_describe(dist_agent_t* agent, dist_agent_stream_t 
           one.visit(one.context, info);
         },
         &found);
-    if (found.is_there || (error != DIST_AGENT_OK && error != DIST_AGENT_UNSUPPORTED)) return error;
+    if (found.is_there || error != DIST_AGENT_OK) return error;
     return fail(DIST_AGENT_NOT_FOUND, stream_words(stream) + ": there is none");
   });
 }

@@ -177,11 +177,6 @@ typedef struct dist_registry_event {
   /* `modified` is the event's revision. Of a deletion: what the key was, unless `version` is 0. The
    * node keeps the latest 8 MB of such values. */
   dist_registry_item_t item;
-#ifdef __cplusplus /* as in dist_registry_compare_t */
-  static constexpr dist_registry_event_type_t DIST_REGISTRY_PUT = ::DIST_REGISTRY_PUT;
-  static constexpr dist_registry_event_type_t DIST_REGISTRY_DELETED = ::DIST_REGISTRY_DELETED;
-  static constexpr dist_registry_event_type_t DIST_REGISTRY_EXPIRED = ::DIST_REGISTRY_EXPIRED;
-#endif
 } dist_registry_event_t;
 /* "DIST_REGISTRY_PUT" and so on. */
 DIST_NET_API const char* dist_registry_event_name(dist_registry_event_type_t type);

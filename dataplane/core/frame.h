@@ -131,7 +131,7 @@ enum class RecordKind : std::uint8_t {
   kRun = 9,
 };
 
-inline constexpr std::uint64_t kFeatureRuns = 1;     // reads records of kind run; required
+inline constexpr std::uint64_t kFeatureRuns = 1;     // reads records of kind run, as all peers do
 inline constexpr std::uint64_t kFeatureWaits = 2;    // reads how long a packet may have waited
 inline constexpr std::uint64_t kFeatureReturns = 8;  // takes messages back
 inline constexpr std::uint64_t kFeatures = kFeatureRuns | kFeatureWaits;  // of every link

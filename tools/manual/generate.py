@@ -80,7 +80,7 @@ ADVICE = {
                                  "list`."),
     "DIST_AGENT_LOST": (NO, "Resign, then request leadership again."),
     "DIST_AGENT_UNAVAILABLE": (CARE, "Run `ringroad doctor` to find the cause."),
-    "DIST_AGENT_UNSUPPORTED": (YES, "Start or upgrade the member that the last error names."),
+    "DIST_AGENT_UNSUPPORTED": (NO, "Use a Raft cluster; the Byzantine mode has no streams."),
     "DIST_AGENT_INTERRUPTED": (NO, "Close the agent."),
     "DIST_AGENT_DISCONNECTED": (NO, "Open an agent in this process."),
     "DIST_AGENT_NO_MEMORY": (CARE, "Free memory."),
