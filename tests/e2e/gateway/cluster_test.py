@@ -197,7 +197,8 @@ def test_a_gateway_and_an_agent_end_when_their_node_returns_as_another_version(s
             return not agent.alive() and not gateways.programs[1].alive()
         wait(refuse_one, 60, "both to end")
     for program in agent, gateways.programs[1]:
-        assert program.finish() == 1 and "fix: restart the program" in program.text(), program.tail()
+        assert program.finish() == 1, program.tail()
+        assert "fix: restart the program" in program.text(), program.tail()
 
 
 if __name__ == "__main__":
