@@ -380,6 +380,9 @@ class NodeLanesWithReturns : public NodeLanes {
     void publish() override {}
     bool arm() override { return true; }
     void disarm() override {}
+    Endpoint* on_lane(std::size_t) override { return &other_lanes; }
+
+    RecordingEndpoint other_lanes;
 
     Sender* sender = nullptr;
     Outcome outcome{};

@@ -22,12 +22,19 @@ constexpr std::array<std::string_view, kTroubles> kTroubleNames = {
     "transfer",     "compaction", "forget",     "campaign",   "lease-edge",  "drain",
     "bad-snapshot", "meeting"};
 
+// A draw has one unused bit before kLeaseEdge, so that the seeds named in tests keep their
+// troubles.
+std::uint32_t trouble_bits_of(std::uint64_t draw) {
+  constexpr std::uint32_t kBefore = (1U << static_cast<int>(Trouble::kLeaseEdge)) - 1;
+  return static_cast<std::uint32_t>((draw & kBefore) | (draw >> 1 & ~kBefore));
+}
+
 // Each kind is in about every other seed. A third of the seeds have fewer kinds, so that more of
 // each happens. Most have changes of the membership; a few seeds have no trouble at all.
 TroubleSet draw_troubles(Prng& prng) {
-  TroubleSet all{static_cast<std::uint32_t>(prng.next()) & kAllTroubles.bits()};
+  TroubleSet all{trouble_bits_of(prng.next()) & kAllTroubles.bits()};
   const std::uint64_t sparse = prng.next();
-  if (prng.below(3) == 0) all = TroubleSet{all.bits() & static_cast<std::uint32_t>(sparse)};
+  if (prng.below(3) == 0) all = TroubleSet{all.bits() & trouble_bits_of(sparse)};
   if (prng.below(2) == 0) all = all.with(Trouble::kMembership);
   return prng.below(40) == 0 ? TroubleSet{} : all;
 }

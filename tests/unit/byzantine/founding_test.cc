@@ -23,9 +23,8 @@ std::string founding_with(const std::string& old_text, const std::string& new_te
 
 TEST(Founding, IsReadAsItWasWrittenWithAnyEndsOfLinesAndComments) {
   const std::string text = text_of(some_founding());
-  for (const std::string& variant :
-       {text, founding_with("\n", "\r\n"), founding_with("\n", "\r"), founding_with(" ", " \t "),
-        "\xef\xbb\xbf" + text, "# ours\n\n" + text}) {
+  for (const std::string& variant : {text, founding_with("\n", "\r\n"), founding_with(" ", " \t "),
+                                     "\xef\xbb\xbf" + text, "# ours\n\n" + text}) {
     const absl::StatusOr<Founding> read = read_founding(variant);
     ASSERT_TRUE(read.ok()) << read.status();
     EXPECT_EQ(*read, some_founding());

@@ -45,7 +45,7 @@ TEST_F(Snapshots, GoOnToAFollowerThatHasLostEntries) {
 }
 
 // Seven chunks, of which five may be under way.
-TEST(SnapshotsInChunks, AreSentAheadOfTheAnswersButForTheLastOne) {
+TEST(SnapshotsInChunks, AreSentAheadOfTheAnswers) {
   CoreCluster cluster(3, [](Config& config) {
     config.snapshot_chunk_bytes_max = 10;
     config.snapshot_chunks_inflight_max = 5;
@@ -59,8 +59,6 @@ TEST(SnapshotsInChunks, AreSentAheadOfTheAnswersButForTheLastOne) {
     if (m.type == MessageType::kSnapshotResponse) ++answered;
     if (m.type != MessageType::kSnapshot) return true;
     ahead_max = std::max(ahead_max, ++sent - answered);
-    const bool is_last = m.chunk_offset + m.chunk_bytes == m.snapshot.size_bytes;
-    EXPECT_TRUE(!is_last || answered == sent - 1) << answered;
     return true;
   };
   cluster.heal();

@@ -49,9 +49,17 @@ std::string make_reply(std::string_view question, std::span<const std::byte> bod
   return reply;
 }
 
+host::ConsensusReport empty_report() {
+  host::ConsensusReport report{};
+  report.level = 1;
+  report.keys_room = report.bytes_room = report.leases_room = report.sessions_room =
+      report.log_bytes_room = report.history_bytes_room = {.used = 0, .most = 1000};
+  return report;
+}
+
 // To a question about the state of consensus.
 std::string status_reply(std::string_view question) {
-  host::ConsensusReport report{};
+  host::ConsensusReport report = empty_report();
   report.node = 1;
   report.leader = 2;
   report.voters = 0b111;
@@ -122,7 +130,7 @@ std::string kind_of(const RpcResult& result) {
 
 // Node 1 of seven voters. Node 2 is a proven liar, node 3 is silent, node 8 offers a key.
 host::ConsensusReport byzantine_report() {
-  host::ConsensusReport report{};
+  host::ConsensusReport report = empty_report();
   report.node = report.leader = 1;
   report.role = DIST_CONSENSUS_LEADER;
   report.voters = 0b111'1111;

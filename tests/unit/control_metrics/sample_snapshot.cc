@@ -215,7 +215,7 @@ std::unique_ptr<MetricsSnapshot> attached_node() {
   snapshot->has_report = true;
   snapshot->control_uptime_seconds = 12.5;
   snapshot->problems = kProblemBehind | kProblemSnapshotDamaged;
-  snapshot->disagreements = 0b100;  // two leaders
+  snapshot->disagreements = 0b10;  // two leaders
   snapshot->nodes_lost = 2;
   snapshot->links_cut = 3;
   snapshot->lacks_quorum = true;

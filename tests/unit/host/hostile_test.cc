@@ -103,7 +103,9 @@ class RawProgram {
     auto request = make_message<Request>();
     request.type = type;
     request.mode = static_cast<std::uint32_t>(BindMode::kExclusive);
-    return say(request) && hear() && message.as<Answer>()->reply == Reply::kDone;
+    if (!say(request) || !hear()) return false;
+    if (message.as<Reason>() != nullptr && !hear()) return false;  // of the previous refusal
+    return message.as<Answer>()->reply == Reply::kDone;
   }
   bool unbind(std::uint32_t type) { return bind<Unbind>(type); }
 

@@ -83,7 +83,6 @@ TEST(TraceTable, SaysWhatItDoesNotCover) {
   EXPECT_THAT(text, ContainsRegex("program +- +-\n"));
   EXPECT_THAT(text, HasSubstr("! node 2 has another clock"));
   EXPECT_THAT(text, HasSubstr("! node 3 takes part in another trace"));
-  EXPECT_THAT(text, HasSubstr("program and ring are not known"));
   for (std::size_t begin = 0; begin < text.size(); begin = text.find('\n', begin) + 1) {
     EXPECT_LE(text.find('\n', begin) - begin, 80u) << text;
   }

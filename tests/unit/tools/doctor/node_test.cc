@@ -27,6 +27,7 @@ json status(const json& problems = json::array()) {
 json link(std::uint64_t peer, std::uint64_t frame_bytes, std::uint64_t peer_frame_bytes) {
   return {{"peer_id", peer},
           {"frame_bytes_max", frame_bytes},
+          {"path_frame_bytes", frame_bytes},
           {"peer_frame_bytes_max", peer_frame_bytes}};
 }
 
@@ -144,7 +145,8 @@ TEST_F(Doctor, ComparesTheFrameSizesOfTheTwoEndsOfALink) {
   examination_.status = status();
   examination_.links = json::object({{"links", json::array({link(2, 1'472, 1'472)})}});
   expect("MTU", kOk, "MTU 1500");
-  EXPECT_TRUE(says("MTU", "both ends are alike with node 2; what is between is not measured"));
+  EXPECT_TRUE(
+      says("MTU", "both ends are alike with node 2, and what is between carries their frames"));
   examination_.links = json::object({{"links", json::array({link(2, 1'472, 8'972)})}});
   expect("MTU", kWarning, "node 2 takes frames of 8972 bytes, this node of 1472",
          "set /ports/0/mtu to 9000 at node 1");
