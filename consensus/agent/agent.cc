@@ -80,7 +80,9 @@ Agent::Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live)
 
 dist_agent_error_t Agent::open(bool is_lazy, Nanos deadline) {
   if (!is_lazy) return presence_.await_name(deadline);
+  const Nanos asked_at = line_.now();
   const Reply reply = line_.ask({.request = {.kind = Kind::kListSessions, .limit = 1}}, deadline);
+  if (reply.ok()) line_.on_write_time(line_.now() - asked_at);  // such a read takes as long
   is_lazy_ = reply.ok();
   return reply.ok() ? DIST_AGENT_OK : reply.fail("agent " + name());
 }
@@ -93,7 +95,8 @@ void Agent::close() {
     line_.finish_questions(line_.now() + kClosePatience + line_.write_time() * kWritesToClose,
                            [this] { return reliable_sender_.awaits_outcomes(); });
   }
-  const bool has_lease = presence_.lease() != machine::kNoLease;
+  const bool has_lease = presence_.lease() != machine::kNoLease || routes_.lease().is_started();
+  routes_.lease().stop();
   presence_.leave();
   if (has_lease) line_.finish_questions(line_.now() + kLeaveTime + line_.write_time());
 }

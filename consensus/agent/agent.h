@@ -13,6 +13,7 @@
 #include "consensus/agent/appender.h"
 #include "consensus/agent/live.h"
 #include "consensus/agent/reliable_sender.h"
+#include "consensus/agent/topic_routes.h"
 
 namespace ringroad::agent {
 
@@ -165,6 +166,8 @@ class Source : public std::enable_shared_from_this<Source> {
   virtual bool admits(Message& /*entry*/, bool is_whole) { return is_whole; }
   // Entries keep their order, also while the pieces of one are read.
   void push(std::unique_ptr<Message> message);
+  // The next entry reports so many more missed ones.
+  void add_missed(std::uint64_t entries) { lost_ += entries; }
   // This node cannot return an entry of the stream, so trying again would not help.
   void end_as_too_large(const std::string& stream);
   // Ends it if the cluster was restored since it began: its positions are another history's.
@@ -269,6 +272,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   Presence& presence() { return presence_; }
   Appenders& appenders() { return appenders_; }
   LivePublisher& live() { return live_; }
+  TopicRoutes& routes() { return routes_; }
   ReliableSender& reliable_sender() { return reliable_sender_; }
   const std::string& name() const { return presence_.name(); }
   // With the agent's name and address.
@@ -300,10 +304,6 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
 
   std::set<std::pair<std::uint32_t, Hearer*>> hearers;  // by their type
 
-  // What a publisher knows of topics: until when one counts as live, and which are kept.
-  std::map<std::string, Nanos, std::less<>> live_topics;
-  std::set<std::string, std::less<>> kept_topics;
-
  private:
   void on_note(const Address& sender, std::uint32_t type, const Note& note) override;
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
@@ -323,6 +323,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   Appenders appenders_{line_};
   ReliableSender reliable_sender_{line_};
   LivePublisher live_{line_, directory_, presence_};
+  TopicRoutes routes_{line_};
   std::vector<MessagePointer> spare_messages_;
 };
 
@@ -385,8 +386,9 @@ dist_agent_error_t append_to_ordered_log(Agent& agent, std::span<const dist_agen
                                          Nanos deadline, dist_agent_written_t& written);
 
 // writing.cc
-// Its answer's value is the stream's id, or 0.
-RegistryQuestion look_at(const std::string& stream, bool may_be_stale);
+// Creates the stream unless it exists. Afterwards each publish to a topic is stored, or fails.
+dist_agent_error_t declare(Agent& agent, const std::string& stream, const machine::Keep& keep,
+                           Nanos deadline);
 // `written` does not count duplicates.
 dist_agent_error_t append_each(Agent& agent, const std::string& stream, std::size_t count,
                                const std::function<Draft(std::size_t)>& draft_of, Nanos deadline,
@@ -400,12 +402,9 @@ dist_agent_error_t submit(Agent& agent, const std::string& queue,
                           std::span<const dist_agent_bytes_t> jobs, Source* results,
                           const WriteOptions& options, Nanos deadline,
                           dist_agent_written_t& written);
-dist_agent_error_t publish_once(Agent& agent, const std::string& topic,
-                                const dist_agent_bytes_t& event, const WriteOptions& options,
-                                Nanos deadline, dist_agent_written_t& written);
 dist_agent_error_t publish(Agent& agent, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
-                           dist_agent_written_t& written);
+                           dist_agent_written_t& written, const WriteOptions& options = {});
 // `results` may be null.
 dist_agent_error_t begin_write(Agent& agent, dist_agent_stream_t kind, const std::string& name,
                                std::span<const dist_agent_bytes_t> entries, Source* results,

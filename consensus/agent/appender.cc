@@ -42,7 +42,8 @@ machine::Keep default_keep(const std::string& stream) {
     return {.is_temporary = true, .age_max = kStagedAge};
   }
   const bool is_queue = is_of(stream, DIST_AGENT_QUEUE) || is_of(stream, DIST_AGENT_INBOX);
-  return is_queue ? machine::kUsualQueue : machine::Keep{};
+  if (is_queue) return machine::kUsualQueue;
+  return is_of(stream, DIST_AGENT_TOPIC) ? machine::kUsualTopic : machine::Keep{};
 }
 
 RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,

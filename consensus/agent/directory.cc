@@ -112,27 +112,15 @@ void Directory::end_syncs(Sync last) {
 void Directory::find_followers(std::string_view topic, std::vector<Address>& found) const {
   found.clear();
   std::string key(kAgentPatterns);
-  descend(key, topic, found);
+  const auto has_prefix = [this](std::string_view prefix) {
+    const auto first = keys_.lower_bound(prefix);
+    return first != keys_.end() && first->first.starts_with(prefix);
+  };
+  for_each_pattern_of(topic, key, has_prefix, [&](std::string_view pattern) {
+    for_each(pattern, [&](std::string_view, const Address& at) { found.push_back(at); });
+  });
   std::ranges::sort(found);
   found.erase(std::unique(found.begin(), found.end()), found.end());
-}
-
-// The sorted keys are a tree of parts. `key` has those that match the topic before `rest`.
-void Directory::descend(std::string& key, std::string_view rest,
-                        std::vector<Address>& found) const {
-  const auto first = keys_.lower_bound(key);
-  if (first == keys_.end() || !first->first.starts_with(key)) return;
-  const std::size_t size = key.size();
-  const std::string_view part = take_part(rest);
-  for (const std::string_view choice : {std::string_view(">"), std::string_view("*"), part}) {
-    key.append(choice);
-    if (choice == ">" || rest.empty()) {
-      for_each(key += ' ', [&](std::string_view, const Address& at) { found.push_back(at); });
-    } else {
-      descend(key += '.', rest, found);
-    }
-    key.resize(size);
-  }
 }
 
 void Directory::set(std::string_view key, std::optional<Address> address) {

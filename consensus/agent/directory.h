@@ -91,7 +91,6 @@ class Directory {
   std::uint64_t version() const { return version_; }
 
  private:
-  void descend(std::string& key, std::string_view rest, std::vector<Address>& found) const;
   void list(const std::string& from);
   void on_page(const RegistryEnd& end);
   RegistryQuestion changes() const;

@@ -1,7 +1,6 @@
 // A follower of topics, of dead letters, or of results. It has a cursor in each stream that
 // matches, and reads there while its queue has room. Events of live topics come as notes.
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 
@@ -37,22 +36,22 @@ class Follower : public Hearer {
       if (error != DIST_AGENT_OK) return error;
       key_ = key;
     }
+    if (how.kind == DIST_AGENT_TOPIC && !name_.empty()) {
+      if (const auto error = subscribe(deadline)) return error;
+    }
     std::map<std::string, std::uint64_t> found;
     auto error = list_streams(agent(), prefix_, list_end(), deadline, [&](const auto& item) {
       if (is_wanted(text_in(item.name))) found.emplace(text_in(item.name), item.last);
     });
-    const bool has_mark = error == DIST_AGENT_OK && how.kind == DIST_AGENT_TOPIC && !name_.empty();
     if (found.size() > kCursorsMax) return fail(DIST_AGENT_FULL, too_many());
     if (error == DIST_AGENT_OK && how.from == DIST_AGENT_FROM_POSITION && name_.empty()) {
       std::uint64_t last = 0;
       for (const auto& stream : found) last = std::max(last, stream.second);
       if (how.at > last + 1) return fail_ahead(stream_words(pattern_), how.at, last);
     }
-    if (has_mark) error = read_mark(deadline);
     for (auto at = found.begin(); error == DIST_AGENT_OK && at != found.end(); ++at) {
       error = place(at->first, at->second, how, deadline);
     }
-    if (has_mark && error == DIST_AGENT_OK) error = write_mark(deadline);
     if (error != DIST_AGENT_OK) return error;
     if (prefix_ != pattern_) list_later();
     read_from_here();
@@ -147,46 +146,26 @@ class Follower : public Hearer {
     cursor.stream = machine::StreamId{look.answer().value};
     if (const auto error = find_start(line(), stream, how, last, deadline, cursor.next))
       return error;
-    if (how.from == DIST_AGENT_FROM_NOW && mark_ && cursor.stream > *mark_) cursor.next = 1;
     if (name_.empty()) return DIST_AGENT_OK;
     const Reply reply = line().ask(entering(stream, cursor.next), deadline);
     if (!reply.ok()) return reply.fail(stream_words(stream));
+    add_missed(reply.answer().count);
     cursor.next = cursor.saved = reply.answer().value;
     cursor.is_entered = true;
     return DIST_AGENT_OK;
   }
 
-  // ---- topics that were made while a named follower was away ----
-
-  // Such a topic has no position for the follower, and "from now" would skip its events. Stream ids
-  // only grow, so it is recognized by an id above the mark: the highest one at the previous start.
-  std::string mark_key() const { return join(kFollowerMarks, pattern_.substr(2), " ", name_); }
-
-  dist_agent_error_t read_mark(Nanos deadline) {
-    const std::string key = mark_key();
-    const Reply reply =
-        line().ask({.request = {.kind = Kind::kGet, .key = bytes_in(key)}}, deadline);
-    if (reply.error == DIST_REGISTRY_NOT_FOUND) return DIST_AGENT_OK;
+  // The cluster then gives the follower a position in each new topic that matches, also while it
+  // is away.
+  dist_agent_error_t subscribe(Nanos deadline) {
+    RegistryQuestion question = entering(pattern_, 1);
+    question.request.flags |= machine::kOfRange;
+    const Reply reply = line().ask(question, deadline);
+    // That is how the previous level says that it has the subscription already.
+    if (reply.error == DIST_REGISTRY_COMPARE_FAILED) return DIST_AGENT_OK;
     if (!reply.ok()) return reply.fail(stream_words(pattern_));
-    machine::KeyItem item;
-    const std::string_view text = reply.reader().take(item) ? text_in(item.value) : "";
-    machine::StreamId id;
-    if (std::from_chars(text.data(), text.data() + text.size(), id.value).ec == std::errc{})
-      mark_ = id;
+    add_missed(reply.answer().count);
     return DIST_AGENT_OK;
-  }
-
-  // A follower of one existing topic needs no mark: its position lasts as long as the topic.
-  dist_agent_error_t write_mark(Nanos deadline) {
-    if (!mark_ && prefix_ == pattern_ && !cursors_.empty()) return DIST_AGENT_OK;
-    machine::StreamId newest = mark_.value_or(machine::StreamId{});
-    for (const auto& [stream, at] : cursors_) newest = std::max(newest, at->cursor.stream);
-    if (mark_ == newest) return DIST_AGENT_OK;
-    const std::string key = mark_key(), value = std::to_string(newest.value);
-    const Reply reply = line().ask(
-        {.request = {.kind = Kind::kPut, .key = bytes_in(key), .value = bytes_in(value)}},
-        deadline);
-    return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(pattern_));
   }
 
   // ---- streams that come later, and those that go ----
@@ -228,12 +207,16 @@ class Follower : public Hearer {
   // The list may be stale, so the leader says whether the stream is removed.
   void doubt(const At& at) {
     if (std::exchange(at->is_doubted, true)) return;
-    line().ask(look_at(at->name, false), [follower = self<Follower>(), at,
-                                          stream = at->cursor.stream](const RegistryEnd& ended) {
+    RegistryQuestion question = reading(at);
+    question.request.limit = 1;
+    line().ask(question, [follower = self<Follower>(), at,
+                          stream = at->cursor.stream](const RegistryEnd& ended) {
       at->is_doubted = false;
       at->is_removed = ended.error == DIST_REGISTRY_OK && ended.reader().answer().value == 0 &&
                        at->cursor.stream == stream;
       if (!at->is_removed) return;
+      follower->add_missed(ended.reader().next().skip);
+      if (!follower->name_.empty()) follower->reported_.insert(at->name);
       follower->line().forget(at->cursor.reading);
       follower->cursors_.erase(at->name);
       std::erase(follower->resting_, at);
@@ -249,17 +232,22 @@ class Follower : public Hearer {
     }
   }
 
+  static RegistryQuestion reading(const At& at) {
+    return {.request = {.kind = Kind::kReadStream,
+                        .key = bytes_in(at->name),
+                        .position = machine::LogPosition{at->cursor.next},
+                        .after = at->cursor.stream.value}};
+  }
+
   void read(const At& at) {
     if (has_ended() || at->is_removed) return;
     if (queued_bytes() >= kReadAheadBytes) return resting_.push_back(at);
-    at->cursor.reading = line().ask(
-        {.request = {.kind = Kind::kReadStream,
-                     .key = bytes_in(at->name),
-                     .position = machine::LogPosition{at->cursor.next},
-                     .after = at->cursor.stream.value},
-         .consistency = DIST_REGISTRY_STALE,
-         .flags = host::kWaits},
-        [follower = self<Follower>(), at](const auto& end) { follower->on_entries(at, end); });
+    RegistryQuestion question = reading(at);
+    question.consistency = DIST_REGISTRY_STALE;
+    question.flags = host::kWaits;
+    at->cursor.reading = line().ask(question, [follower = self<Follower>(), at](const auto& end) {
+      follower->on_entries(at, end);
+    });
   }
 
   void read_later(const At& at) {
@@ -283,7 +271,11 @@ class Follower : public Hearer {
     // A node that replays its log may show an earlier stream of that name.
     if (ended.error != DIST_REGISTRY_OK || stream < cursor.stream) return read_later(at);
     if (reader.answer().count == 0) return read(at);
-    if (cursor.stream.value != 0 && cursor.stream != stream) cursor = {};
+    if (cursor.stream.value != 0 && cursor.stream != stream) {
+      add_missed(reader.next().skip);
+      if (!name_.empty()) reported_.insert(at->name);
+      cursor = {};
+    }
     cursor.stream = stream;
     if (!name_.empty() && !cursor.is_entered) return enter(at);
     for (machine::LogItem item; reader.take(item);) take(at, item);
@@ -332,6 +324,8 @@ class Follower : public Hearer {
       }
       if (follower->end_if_denied(at, ended)) return;
       if (ended.error != DIST_REGISTRY_OK) return follower->read_later(at);
+      if (follower->reported_.erase(at->name) == 0)
+        follower->add_missed(ended.reader().answer().count);
       at->cursor.next = at->cursor.saved = ended.reader().answer().value;
       at->cursor.is_entered = true;
       follower->read(at);
@@ -366,11 +360,11 @@ class Follower : public Hearer {
   const std::string prefix_;  // of all streams that match
   std::string key_;           // in the directory
   std::map<std::string, At> cursors_;
-  std::optional<machine::StreamId> mark_;  // as the previous start has left it
-  std::uint64_t listing_ = 0;              // counts the lists of a pattern's streams
-  std::size_t listed_ = 0;                 // by the present one, so far
-  std::deque<At> resting_;                 // until the queue has room
-  bool is_catching_up_ = false;            // in one stream at a time
+  std::set<std::string> reported_;  // removed topics whose gap it has counted by its own cursor
+  std::uint64_t listing_ = 0;       // counts the lists of a pattern's streams
+  std::size_t listed_ = 0;          // by the present one, so far
+  std::deque<At> resting_;          // until the queue has room
+  bool is_catching_up_ = false;     // in one stream at a time
 };
 
 // Its stream goes with it, or by its age if the program is killed.

@@ -93,6 +93,7 @@ class GroupMember final : public Source, GroupReader::Host {
   std::size_t choose(std::span<const Delivery> offered) override { return offered.size(); }
 
   void on_delivered(std::span<Delivery> delivered) override {
+    if (!delivered.empty()) add_missed(reader_->missed());
     for (const auto& [offer, entry, number, remaining] : delivered) {
       auto event = agent().make_message(DIST_AGENT_EVENT, std::string_view(stream_).substr(2),
                                         entry.sender, bytes_in(entry.headers));

@@ -232,6 +232,7 @@ void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
     return end_round(check != 0 || host_->may_wait() ? Nanos{} : kPollInterval);
   }
   if (reader.answer().more) return deliver(false);
+  missed_ = reader.next().number;
   if ((seen_.is_contended || yields_until_ != kNever) && seen_.deliveries == last_number_) {
     yields_until_ = std::min(yields_until_, line_.now() + kYieldTime);
     if (line_.now() < yields_until_) return end_round(kYieldStep);
@@ -395,7 +396,9 @@ RegistryQuestion GroupReader::delivery_of(Bytes offers) const {
 void GroupReader::deliver(bool is_for_host) {
   Buffer offers;
   for (const Delivery& one : round_) machine::append_item(one.offer, offers);
-  line_.ask(delivery_of(offers), [self = shared_from_this(), is_for_host](const RegistryEnd& end) {
+  RegistryQuestion question = delivery_of(offers);
+  if (is_for_host) question.request.position = machine::LogPosition{missed_};
+  line_.ask(question, [self = shared_from_this(), is_for_host](const RegistryEnd& end) {
     self->on_deliver(end, is_for_host);
   });
 }

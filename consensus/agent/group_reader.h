@@ -76,6 +76,8 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   void touch(Nanos subscribed_for);
   // Calls back when the cluster has applied all settlements so far, or has failed to.
   void after_settled(OnSettled on_settled);
+  // During on_delivered(): the entries that the group has missed before these.
+  std::uint64_t missed() const { return missed_; }
   // Each has up to 1,024 settlements.
   std::size_t batches_waiting() const { return batches_.size(); }
   bool is_idle() const { return batches_.empty() && state_ != State::kBusy; }
@@ -144,6 +146,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   std::vector<Delivery> round_;
   std::uint32_t round_restores_ = 0;  // of the line, when the offers came
   std::uint64_t last_number_ = 0;     // of its own deliveries
+  std::uint64_t missed_ = 0;          // as the offers say
   std::uint64_t maybe_lost_ = 0, maybe_deleted_ = 0;
   bool may_read_ahead_ = false;
   std::shared_ptr<ReadAhead> ahead_;  // only while the state is kBusy

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "consensus/client/registry_words.h"
+#include "consensus/machine/job_items.h"
 
 namespace ringroad::agent {
 
@@ -63,10 +64,25 @@ dist_agent_error_t Reply::fail(const std::string& what) const {
     case DIST_REGISTRY_DENIED:
       return as(DIST_AGENT_DENIED, kDenial);
     case DIST_REGISTRY_COMPARE_FAILED:
+      if (rejection_in(answer()) == machine::Rejection::kOtherCreator) {
+        return as(DIST_AGENT_INVALID_ARGUMENT,
+                  "a NATS client has created it, so it keeps that stream's settings; fix: update "
+                  "the stream through NATS, or declare it without settings");
+      }
+      if (rejection_in(answer()) == machine::Rejection::kOverlap) {
+        return as(DIST_AGENT_INVALID_ARGUMENT,
+                  "a NATS client's stream already stores that subject; fix: read that stream, or "
+                  "use another name; next: ringroad topic list");
+      }
       return as(DIST_AGENT_NOT_LAST, "its last position is " + std::to_string(answer().value));
     case DIST_REGISTRY_COMPACTED:
       return as(DIST_AGENT_TIMEOUT, "not kept, since a large entry waits ten minutes at most");
     case DIST_REGISTRY_TOO_LARGE:
+      if (machine::adds_entries(reader().kind()) && answer().value != 0) {
+        return as(DIST_AGENT_TOO_LARGE, "the entry is larger than the limit of " +
+                                            std::to_string(answer().value) +
+                                            " bytes for all entries; fix: raise that limit");
+      }
       return as(DIST_AGENT_TOO_LARGE, text_of(error));
     case DIST_REGISTRY_BAD_REQUEST:
     case DIST_REGISTRY_INVALID_ARGUMENT:
@@ -150,6 +166,18 @@ void Line::unbind_pattern(std::uint32_t type) {
   if (found == bound_.end() || --found->second > 0) return;
   bound_.erase(found);
   (void)bind_shared(type, false);
+}
+
+// One report of each kind is in flight at a time.
+void Line::count(host::Loss loss, std::uint64_t count) {
+  std::uint64_t& unconfirmed = losses_[static_cast<std::size_t>(loss)];
+  if (std::exchange(unconfirmed, unconfirmed + count) != 0 || count == 0) return;
+  Buffer body{static_cast<std::byte>(loss)};
+  machine::append_item(machine::PositionItem{count}, body);
+  ask({.verb = host::RegistryVerb::kCount, .body = body},
+      [this, loss, count, &unconfirmed](const RegistryEnd&) {
+        this->count(loss, std::exchange(unconfirmed, 0) - count);
+      });
 }
 
 // ---- passes ----

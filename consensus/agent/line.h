@@ -91,6 +91,7 @@ class Line {
   }
   // How long a write has taken lately. Timeouts add it, since the cluster may be far away.
   Nanos write_time() const { return write_time_; }
+  void on_write_time(Nanos time);
   // The highest revision of the registry that an answer has named.
   machine::Revision revision() const { return revision_; }
   const Address& address() const { return address_; }
@@ -98,6 +99,9 @@ class Line {
   std::size_t inline_bytes_max() const { return inline_bytes_max_; }
   // Of the value of one request.
   std::size_t value_bytes_max() const { return inline_bytes_max_ + 1024; }
+  // Adds to that metric of the node.
+  void count(host::Loss loss, std::uint64_t count);
+
   // For calls and live events. The node checks them too, but tells no reason.
   dist_agent_error_t require(Right right, std::string_view name) const;
   bool is_restricted() const { return !rights_.rules.empty(); }
@@ -179,7 +183,6 @@ class Line {
   };
 
   void ask_for_rights();
-  void on_write_time(Nanos time);
 
   Listener* listener_ = nullptr;
   Address address_;
@@ -192,6 +195,7 @@ class Line {
   bool may_share_types_ = false, is_interrupted_ = false;
   std::map<std::uint64_t, Asked> asked_;
   std::uint64_t last_tag_ = 0;
+  std::array<std::uint64_t, host::kLosses> losses_{};  // that the node has not confirmed
   Nanos write_time_, latest_write_time_ = kNever;
   std::map<Timer, std::function<void()>> timers_;
   Signal answered_;

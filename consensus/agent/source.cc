@@ -212,6 +212,7 @@ dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::si
     if (message->deadline == kNever || agent_->line().now() < message->deadline) break;
     on_expired(*std::exchange(message, nullptr));
   }
+  if (message->missed != 0) agent_->line().count(host::Loss::kMissedEvents, message->missed);
   on_start(*message);
   message->source = shared_from_this();
   return DIST_AGENT_OK;

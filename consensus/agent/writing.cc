@@ -3,15 +3,13 @@
 #include <utility>
 
 #include "consensus/agent/agent.h"
+#include "consensus/machine/payload.h"
 #include "dataplane/base/gateway_name.h"
 
 namespace ringroad::agent {
 
 namespace {
 
-// A publisher takes a topic for live this long, before it looks whether it was declared since.
-constexpr Nanos kLiveFor = seconds(1);
-constexpr std::size_t kLiveTopicsMax = 65'536;
 // Of a call that waits, and of one source of receipts with those that are not read.
 constexpr std::size_t kCallAheadBytes = 2 << 20, kPostedBytesMax = 32 << 20;
 // A request that is under way at the deadline ends within it, and tells why.
@@ -128,7 +126,6 @@ class Write final : public Source {
   void finish(dist_agent_error_t error, std::string_view why) {
     on_close();
     const std::string name = stream_.substr(2);
-    if (error == DIST_AGENT_NOT_FOUND && is_of_topic()) agent().kept_topics.erase(name);
     events_.resize(std::min<std::size_t>(events_.size(), written_.count));
     for (const std::string& gateway : gateways_) {
       for (const std::string& event : events_)
@@ -183,14 +180,81 @@ class Receipts final : public Source {
   const std::shared_ptr<Author> author_ = std::make_shared<Author>();
 };
 
+dist_agent_error_t append_to_topic(Agent& agent, const std::string& topic,
+                                   std::span<const dist_agent_bytes_t> events,
+                                   const WriteOptions& options, Nanos deadline,
+                                   dist_agent_written_t& written) {
+  const auto error = append(agent, stream_name(DIST_AGENT_TOPIC, topic), agent.new_entry(), events,
+                            deadline, written, options);
+  if (written.count > 0) tell_gateways(agent, topic, events.first(written.count), deadline);
+  if (error != DIST_AGENT_NOT_FOUND) return error;
+  return fail(error, "topic " + topic +
+                         " was durable and has been removed, so the event was not stored; fix: "
+                         "declare it again, or publish live events from a new agent");
+}
+
+// The entries name their subject, and the cluster finds their stream.
+dist_agent_error_t append_by_subject(Agent& agent, const std::string& topic, bool are_jobs,
+                                     std::span<const dist_agent_bytes_t> events,
+                                     WriteOptions options, Nanos deadline,
+                                     dist_agent_written_t& written) {
+  const std::string headers = join(machine::kSubjectHeader, topic, "\r\n");
+  const Entry model = agent.new_entry();
+  machine::PostTerms terms{.subject = bytes_in(topic)};
+  options.terms = &terms;
+  const auto draft_of = [&](std::size_t i) {
+    terms.size_bytes = static_cast<std::uint32_t>(headers.size() + events[i].size);
+    Draft draft{.head = model,
+                .headers = bytes_in(headers),
+                .data = bytes_of(events[i]),
+                .deadline = deadline,
+                .options = options};
+    if (are_jobs) draft.head.id = ++agent.last_job;
+    return draft;
+  };
+  const auto error = append_each(agent, stream_name(DIST_AGENT_TOPIC, topic), events.size(),
+                                 draft_of, deadline, written);
+  if (error != DIST_AGENT_NOT_LAST) return error;
+  return fail(DIST_AGENT_FULL, "topic " + topic +
+                                   ": the NATS stream with this subject is full or sealed; fix: "
+                                   "raise its limits, or purge it");
+}
+
+// The agent may not know the topic's followers yet.
+dist_agent_error_t find_route(Agent& agent, const std::string& topic, Nanos deadline,
+                              Route& route) {
+  const bool is_new = !agent.routes().has_seen(topic);
+  if (const auto error = agent.routes().look_up(topic, deadline, route)) return error;
+  if (route == Route::kDurable) return DIST_AGENT_OK;
+  // A command that publishes once would gain nothing by a lease.
+  if (route == Route::kLive && (!is_new || agent.presence().has_entered()))
+    agent.routes().lease().start(agent.name());
+  agent.directory().begin_publishing();
+  if (!is_new) return DIST_AGENT_OK;
+  const auto error = agent.directory().sync(deadline);
+  if (error != DIST_AGENT_OK) agent.routes().forget(topic);
+  return error;
+}
+
 }  // namespace
 
-RegistryQuestion look_at(const std::string& stream, bool may_be_stale) {
-  RegistryQuestion question{.request = {.kind = Kind::kReadStream,
-                                        .key = bytes_in(stream),
-                                        .position = machine::LogPosition{machine::kKeptBytesMax}}};
-  if (may_be_stale) question.consistency = DIST_REGISTRY_STALE;
-  return question;
+dist_agent_error_t declare(Agent& agent, const std::string& stream, const machine::Keep& keep,
+                           Nanos deadline) {
+  Buffer value;
+  const Reply reply = agent.line().ask(declaration(stream, keep, true, value), deadline);
+  if (!reply.ok()) return reply.fail(stream_words(stream));
+  if (!stream.starts_with(stream_name(DIST_AGENT_TOPIC, ""))) return DIST_AGENT_OK;
+  agent.routes().set(stream.substr(2), Route::kDurable);
+  const auto known = std::make_shared<std::pair<Signal, bool>>();
+  await_publishers(agent.line(), [known] {
+    known->second = true;
+    known->first.notify_all();
+  });
+  const auto error = agent.line().wait(known->first, deadline, [&] { return known->second; });
+  if (error != DIST_AGENT_TIMEOUT) return error;
+  return fail(error, stream_words(stream) +
+                         " is declared, but a publisher of live events has not confirmed that; "
+                         "fix: declare it again, with a timeout above 3 s");
 }
 
 dist_agent_error_t append_each(Agent& agent, const std::string& stream, std::size_t count,
@@ -255,24 +319,11 @@ dist_agent_error_t submit(Agent& agent, const std::string& queue,
   return error;
 }
 
-dist_agent_error_t publish_once(Agent& agent, const std::string& topic,
-                                const dist_agent_bytes_t& event, const WriteOptions& options,
-                                Nanos deadline, dist_agent_written_t& written) {
-  const auto error = append(agent, stream_name(DIST_AGENT_TOPIC, topic), agent.new_entry(),
-                            {&event, 1}, deadline, written, options);
-  if (written.count > 0) tell_gateways(agent, topic, {&event, 1}, deadline);
-  if (written.count > 0 && agent.kept_topics.size() < kLiveTopicsMax)
-    agent.kept_topics.insert(topic);
-  if (error != DIST_AGENT_NOT_FOUND) return error;
-  return fail(error,
-              "topic " + topic + " keeps nothing, so it has no idempotency keys; fix: declare it");
-}
-
 dist_agent_error_t begin_write(Agent& agent, dist_agent_stream_t kind, const std::string& name,
                                std::span<const dist_agent_bytes_t> entries, Source* results,
                                const WriteOptions& options, Nanos deadline, SourceOut receipt) {
   const bool is_topic = kind == DIST_AGENT_TOPIC;
-  if (is_topic && !agent.kept_topics.contains(name))
+  if (is_topic && agent.routes().known(name, agent.line().now()) != Route::kDurable)
     return fail(DIST_AGENT_NOT_FOUND, "topic " + name + " is not known to be kept");
   if (const auto error = results ? results->expect_results(deadline) : DIST_AGENT_OK) return error;
   Entry model = agent.new_entry(is_topic ? 0 : agent.last_job + 1);
@@ -341,42 +392,36 @@ std::uint32_t audience_of(Agent& agent, std::string_view name) {
   return audience;
 }
 
-// A topic is kept unless it is known to be live.
 dist_agent_error_t publish(Agent& agent, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
-                           dist_agent_written_t& written) {
+                           dist_agent_written_t& written, const WriteOptions& options) {
   const Nanos now = agent.line().now(), deadline = deadline_in(timeout_ms, now);
-  if (topic == kOrderedLogTopic) return append_to_ordered_log(agent, events, deadline, written);
+  if (topic == kOrderedLogTopic && options.key.empty())
+    return append_to_ordered_log(agent, events, deadline, written);
   if (const auto error = agent.line().require(Right::kPublish, topic)) return error;
-  const auto known = agent.live_topics.find(topic);
-  const bool was_live = known != agent.live_topics.end();
-  if (was_live && now < known->second) {
+  Route route = agent.routes().known(topic, now);
+  if (route == Route::kLive && options.key.empty())
     return send_live(agent, topic, events, now, deadline, written);
-  }
-  const std::string stream = stream_name(DIST_AGENT_TOPIC, topic);
-  if (!agent.kept_topics.contains(topic)) {
-    // Later looks need no leader, as live events do not.
-    const Reply look = agent.line().ask(look_at(stream, was_live), deadline);
-    if (!look.ok()) return look.fail(stream_words(stream));
-    if (agent.kept_topics.size() == kLiveTopicsMax) agent.kept_topics.clear();
-    if (look.answer().value != 0) agent.kept_topics.insert(topic);
-  }
-  if (agent.kept_topics.contains(topic)) {
-    agent.live_topics.erase(topic);
-    const auto error = append(agent, stream, agent.new_entry(), events, deadline, written);
-    if (error == DIST_AGENT_OK) tell_gateways(agent, topic, events, deadline);
-    if (error == DIST_AGENT_NOT_FOUND) agent.kept_topics.erase(topic);
-    if (error != DIST_AGENT_NOT_FOUND || written.count > 0) return error;
-  }
-  if (!was_live) {
-    agent.directory().begin_publishing();
-    if (const auto error = agent.directory().sync(deadline); error != DIST_AGENT_OK) {
+  for (;; route = Route::kUnknown) {
+    if (const auto error =
+            route == Route::kUnknown ? find_route(agent, topic, deadline, route) : DIST_AGENT_OK)
       return error;
-    }
-    if (agent.live_topics.size() == kLiveTopicsMax) agent.live_topics.clear();
+    if (route == Route::kDurable)
+      return append_to_topic(agent, topic, events, options, deadline, written);
+    if (route == Route::kLive) break;
+    const auto error = append_by_subject(agent, topic, route == Route::kIntoQueue, events, options,
+                                         deadline, written);
+    // Followers of the subject do not read that stream.
+    dist_agent_written_t sent{};
+    (void)send_live(agent, topic, events.first(written.count), agent.line().now(), deadline, sent);
+    if (error != DIST_AGENT_NOT_FOUND) return error;
+    agent.routes().set(topic, Route::kUnknown);  // the stream has given up the subject
+    if (written.count > 0) return error;
   }
-  agent.live_topics[topic] = agent.line().now() + kLiveFor;
-  return send_live(agent, topic, events, agent.line().now(), deadline, written);
+  if (options.key.empty())
+    return send_live(agent, topic, events, agent.line().now(), deadline, written);
+  return fail(DIST_AGENT_NOT_FOUND,
+              "topic " + topic + " keeps nothing, so it has no idempotency keys; fix: declare it");
 }
 
 dist_agent_error_t list_streams(Agent& agent, std::string from, const std::string& end,

@@ -33,7 +33,8 @@ bool is_served_without_log(std::span<const std::byte> request, bool is_forwardin
       request.size() > sizeof header + 1 &&
       static_cast<machine::Kind>(request[sizeof header + 1]) == machine::Kind::kBackUp;
   return is_forwarding && !is_backup &&
-         (header.verb == host::RegistryVerb::kAsk || header.verb == host::RegistryVerb::kNames);
+         (header.verb == host::RegistryVerb::kAsk || header.verb == host::RegistryVerb::kNames ||
+          header.verb == host::RegistryVerb::kCount);
 }
 
 }  // namespace

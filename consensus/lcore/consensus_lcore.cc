@@ -96,6 +96,8 @@ ConsensusCounts ConsensusLcore::counts() const {
   counts.not_sent += not_sent_;
   counts.undecodable += splitter_.malformed();
   counts.answers_lost = answers_lost_;
+  counts.events_missed = losses_[static_cast<std::size_t>(host::Loss::kMissedEvents)];
+  counts.publishes_failed = losses_[static_cast<std::size_t>(host::Loss::kFailedPublishes)];
   counts.checks_streams = !replica_->has_whole_streams();
   return counts;
 }
@@ -116,6 +118,8 @@ void ConsensusLcore::on_request(const ProgramRequest& request, Nanos now) {
       return show_names(request);
     case host::RegistryVerb::kEvidence:
       return show_evidence(request);
+    case host::RegistryVerb::kCount:
+      return count_losses(request);
     case host::RegistryVerb::kRights:
       break;  // answered by RegistryLcore
   }

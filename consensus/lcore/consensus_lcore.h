@@ -189,6 +189,7 @@ class ConsensusLcore final : public RegistryLcore,
   void change(const ProgramRequest& request, Nanos now);
   void show_log(const ProgramRequest& request);
   void show_evidence(const ProgramRequest& request);
+  void count_losses(const ProgramRequest& request);
   void show_names(const ProgramRequest& request);
   void report(const ProgramRequest& request, Nanos now);
   RegistryOutcome outcome_of(const host::MembershipRequest& asked);

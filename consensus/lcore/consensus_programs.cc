@@ -71,10 +71,21 @@ bool ConsensusLcore::on_record(NodeId node, std::uint64_t connection, const forw
     submit_for_owner(request, share, now_);
   } else if (header.verb == host::RegistryVerb::kNames) {
     show_names(request);
+  } else if (header.verb == host::RegistryVerb::kCount) {
+    count_losses(request);
   } else {
     answer_plainly(request, RegistryOutcome::kMalformed);
   }
   return true;
+}
+
+void ConsensusLcore::count_losses(const ProgramRequest& request) {
+  if (request.body.size() != 1 + sizeof(std::uint64_t) ||
+      std::to_integer<std::size_t>(request.body[0]) >= losses_.size())
+    return answer_plainly(request, RegistryOutcome::kMalformed);
+  losses_[std::to_integer<std::size_t>(request.body[0])] +=
+      load_le<std::uint64_t>(&request.body[1]);
+  answer_plainly(request, RegistryOutcome::kDone);
 }
 
 std::span<std::byte> ConsensusLcore::begin_answer(const ProgramName& to, std::size_t bytes_max) {

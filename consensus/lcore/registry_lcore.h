@@ -119,7 +119,8 @@ class RegistryLcore : public Pollable {
   LcoreBuffers* outbound_ = nullptr;
   ConsensusEndpoint* endpoint_ = nullptr;
   std::uint32_t buffers_per_peer_ = 0, small_buffers_per_peer_ = 0;  // most on one link
-  std::uint64_t answers_lost_ = 0;  // that found no buffer or connection
+  std::uint64_t answers_lost_ = 0;                     // that found no buffer or connection
+  std::array<std::uint64_t, host::kLosses> losses_{};  // as programs have reported
 
  private:
   struct IoLcore {

@@ -68,6 +68,8 @@ class FileSystem {
   // Checks that the next start would find the folder, and the log's files that were opened or
   // renamed here. Writes to an open file succeed even after it is deleted, so they do not show it.
   [[nodiscard]] virtual LostFiles find_lost() { return LostFiles::kNone; }
+  // Whether the folder has changed since the last call. It is cheap enough for every flush.
+  [[nodiscard]] virtual bool has_changed() { return false; }
 };
 
 // The whole of a small file; kOutOfRange when it is larger than `bytes_max`.

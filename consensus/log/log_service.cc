@@ -43,6 +43,7 @@ bool LogService::serve() {
       channel.slots_[i % channel.slots_.size()].outcome = Outcome::kFailed;
     }
   }
+  if (must_sync && files_->has_changed()) check_files();  // before anything is acknowledged
   channel.completed_.store(to, std::memory_order_seq_cst);
   if (channel.owner_ != nullptr) channel.owner_->wake();
   return true;

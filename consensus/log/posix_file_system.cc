@@ -227,6 +227,13 @@ void PosixFileSystem::watch(const std::string& name) {
   }
 }
 
+bool PosixFileSystem::has_changed() {
+  struct stat folder{};
+  if (::fstat(folder_.get(), &folder) != 0) return true;
+  const decltype(changed_at_) time{folder.st_ctim.tv_sec, folder.st_ctim.tv_nsec};
+  return std::exchange(changed_at_, time) != time;
+}
+
 LostFiles PosixFileSystem::find_lost() {
   struct stat folder{};
   if (::fstat(folder_.get(), &folder) == 0 &&

@@ -27,6 +27,7 @@ class PosixFileSystem : public FileSystem {
   absl::StatusOr<std::uint64_t> free_bytes() override;
   // Of the snapshots, only the latest counts. Files of streams do not: their keeper repairs them.
   LostFiles find_lost() override;
+  bool has_changed() override;
 
  private:
   using FileId = std::pair<std::uint64_t, std::uint64_t>;  // device and inode
@@ -37,6 +38,7 @@ class PosixFileSystem : public FileSystem {
   std::string path_;
   std::string absolute_path_;  // a program with an embedded node may change its directory
   FileDescriptor folder_;
+  std::pair<std::int64_t, std::int64_t> changed_at_;  // the folder's: seconds and nanoseconds
   // The log's files by name. rename() and remove() update it, so compaction loses no file.
   std::map<std::string, FileId> watched_;
 };

@@ -24,8 +24,9 @@
 //   read log       position 8, payload size 4, zero 4, payload
 //   list leases,   id 8, time to live 8 (ns), what is left of it 8, keys 4, first key's
 //   list sessions  size 2, zero 2, first key; a session has no keys
-//   read stream    as read log; `next` is the position to go on from
-//   list streams   streams (stream_items.h)
+//   read stream    as read log; `next` is the position to go on from. If the reader's topic was
+//                  removed, `skip` counts the entries that it had not read there
+//   list streams   streams (stream_items.h); `next` counts the members
 //   list losses    as read log, with the number of lost entries and the stream's name
 //   read job       as read stream. kNotFound: the entries up to `next` may have it, unindexed
 //   list jobs      jobs (job_items.h)
@@ -54,6 +55,7 @@ struct Answer {
   // lease left: what is left of it at least, in ns
   // read all: the reading's number
   // declare: the stream's last position; take: see Taken; seek: the follower's position
+  //   (seek: `count` has the entries that the follower has missed in removed topics)
   // publish: the first new position, with `count` entries taken; kNoRoom: the stream's WhenFull
   // post: likewise; with `count` 0, the job's id or event's position that has the first one's key
   // read stream, await work: the stream's id, 0 if there is none

@@ -139,7 +139,7 @@ std::uint32_t Entries::remove_passing(Bytes filter, Scan& scan) {
 
 bool Entries::drops_oldest() const {
   return stream_.keep.is_queue ? rules_.drops_jobs
-                               : stream_.keep.when_full == WhenFull::kDropOldest;
+                               : stream_.when_full(tables_.rules) == WhenFull::kDropOldest;
 }
 
 Rejection Entries::limit_met(std::uint64_t more_entries, std::uint64_t more_bytes) const {
@@ -242,9 +242,11 @@ Answer Entries::admit(const PostItem& item, const PostTerms& terms) {
   for (;; remove(stream_.first)) {
     const Rejection limit = limit_met(1, bytes);
     if (limit == Rejection::kNone) return {};
-    const bool may_drop = stream_.keep.when_full == WhenFull::kWait && !stream_.followers.empty() &&
-                          !waits_for_follower(stream_) && stream_.entries() > 0;
-    if (!may_drop || !may_remove()) return rejected(limit);
+    const bool may_drop = stream_.followers.empty()
+                              ? stream_.keeps_unread(tables_.rules)
+                              : stream_.when_full(tables_.rules) == WhenFull::kWait &&
+                                    stream_.slowest()->second > stream_.first;
+    if (!may_drop || stream_.entries() == 0 || !may_remove()) return rejected(limit);
   }
 }
 

@@ -16,12 +16,6 @@ inline bool is_literal(Bytes filter) {
 }
 
 // Takes the first pattern off a filter.
-inline std::string_view take_pattern(std::string_view& filter) {
-  const std::string_view pattern = filter.substr(0, filter.find(' '));
-  filter.remove_prefix(std::min(filter.size(), pattern.size() + 1));
-  return pattern;
-}
-
 template <typename Block>
 auto slot_of(Block& block, std::uint64_t position) {
   return std::ranges::lower_bound(block, position % IndexedEntry::kBlock, {},

@@ -19,6 +19,9 @@ struct GroupRecord {
   Blob uncounted_subject = {};
   Nanos expires_at = kNever, subscribed_until = {};  // in uptime (downtime.h)
   bool is_contended = false;
+  // Of a named follower's group: entries that went unacknowledged, and whose report no reader has
+  // acknowledged yet. `reported` of them are reported with the pending entry `reported_at`.
+  std::uint64_t missed = 0, reported = 0, reported_at = 0;
   // These follow from PendingRecords.
   std::uint64_t pending = 0, repeated = 0;
 };

@@ -44,7 +44,9 @@ bool drop_pending(Stream& stream, StreamTables& tables, StreamNews& news, Nanos 
     if (!is_gone && position >= stream.first) break;
     if (!tables.work.allows_more()) return false;
     if (!is_gone) {
-      Group(stream, tables, news, now, record).take_pending(position);
+      Group living(stream, tables, news, now, record);
+      living.take_pending(position);
+      living.add_missed(1);
       continue;
     }
     tables.pending.erase(
@@ -271,6 +273,7 @@ void Group::recount() {
 
 void Group::skip_to(std::uint64_t position) {
   if (group_.cursor >= position) return;
+  add_missed(position - std::clamp(stream_.first, group_.cursor, position));
   group_.cursor = position;
   recount();
 }
@@ -341,9 +344,15 @@ void Group::on_erase(std::uint64_t position, Bytes subject) {
     return at >= group_.cursor && at < group_.counted_end;
   };
   if (position < group_.cursor) {
-    if (group_.pending > 0 && take_pending(position)) return move_follower();
+    if (group_.pending > 0 && take_pending(position)) {
+      add_missed(1);
+      return move_follower();
+    }
     take_aside(position);
-  } else if (has_counted(subject) && view_.wants(position, subject)) {
+    return;
+  }
+  add_missed(1);
+  if (has_counted(subject) && view_.wants(position, subject)) {
     if (is_counted(position) && group_.remaining > 0) --group_.remaining;
     // The entry before it becomes the last one of its subject.
     if (position <= group_.lasts_end &&
@@ -353,7 +362,23 @@ void Group::on_erase(std::uint64_t position, Bytes subject) {
   }
 }
 
+void Group::add_missed(std::uint64_t entries) {
+  if (tables_.rules.reports_gaps && group_.rules.is_follower) group_.missed += entries;
+}
+
+void Group::on_gap_reported(std::uint64_t entries, std::uint64_t position) {
+  if (entries == 0 || group_.missed == 0 || tables_.pending.find(view_.key(position)) == nullptr)
+    return;
+  group_.reported = std::min(group_.reported + std::min(entries, group_.missed), group_.missed);
+  group_.reported_at = position;
+}
+
 void Group::forget_dropped() {
+  if (tables_.rules.reports_gaps && group_.rules.is_follower && group_.cursor < stream_.first) {
+    add_missed(stream_.first - group_.cursor);
+    group_.cursor = stream_.first;
+    recount();
+  }
   if (view_.first_needed() < stream_.first && group_.pending > 0 &&
       !drop_pending(stream_, tables_, news_, now_, group_.id)) {
     tables_.tasks.add({stream_.id, {TaskKind::kDropPending, group_.id}}, {});
@@ -399,6 +424,7 @@ std::optional<PendingRecord> Group::take_pending(std::uint64_t position) {
   tables_.pending.erase(at);
   --group_.pending;
   group_.repeated -= row.attempts > 1 ? 1 : 0;
+  if (position == group_.reported_at) group_.reported = group_.reported_at = 0;  // report it again
   return row;
 }
 
@@ -465,6 +491,7 @@ bool Group::deliver(const OfferItem& offer, std::int64_t& budget) {
     if (stream_.keep.is_queue) Queue(stream_, tables_, news_, now_).give_to_group(position);
   }
   group_.deliveries += offer.is_spent ? 0 : 1;
+  if (offer.is_spent) add_missed(1);  // a follower's entry is never spent, but it may be lost
   if (offer.is_spent || group_.rules.acks == Acks::kNone) {
     finish(position);
   } else {
@@ -543,17 +570,26 @@ bool Group::settle(const Settlement& settlement) {
 // An entry ends by anybody's word. Other verdicts with an attempt hold only during that attempt.
 void Group::settle_one(const Settlement& settlement) {
   const auto& [position, attempt, verdict, results, result, delay, error] = settlement;
+  const bool ends = verdict == Verdict::kDone || verdict == Verdict::kDead;
+  const std::uint64_t reported = position == group_.reported_at ? group_.reported : 0;
   auto row = take_pending(position);
+  // A reader has finished an entry that the stream dropped meanwhile.
+  if (ends && !row && group_.missed > group_.reported && !keeps(stream_, tables_, position))
+    --group_.missed;
+  if (ends) group_.missed -= reported;
   // A job may have been delivered before its consumer was a group.
   const auto is_tried_job = [this, at = settlement.position] {
     const IndexedEntry* const job = tables_.entries.entry(stream_.id, at);
     return job != nullptr && view_.first_attempt(at) > 1 && view_.wants(at, job->subject.bytes());
   };
-  if ((verdict == Verdict::kDone || verdict == Verdict::kDead) &&
-      (row || take_aside(position) || is_tried_job()))
-    return finish(position);
+  if (ends && (row || take_aside(position) || is_tried_job())) return finish(position);
   if (!row) return;
-  if (attempt != 0 && attempt != row->attempts) return add_pending(position, *row);
+  const bool is_outdated = attempt != 0 && attempt != row->attempts;
+  if (is_outdated || verdict == Verdict::kWorking) {
+    // The reader still has the entry, and the report with it.
+    if (reported > 0) std::tie(group_.reported, group_.reported_at) = std::pair{reported, position};
+  }
+  if (is_outdated) return add_pending(position, *row);
   if (verdict == Verdict::kPassed && tables_.rules.keeps_spent && view_.is_spent(row->attempts))
     return set_aside(position, *row);
   if (verdict == Verdict::kWorking || delay > Nanos{}) {

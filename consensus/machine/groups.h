@@ -95,6 +95,10 @@ class Group {
   std::uint32_t deliver(Bytes offers);
   // False: it covers many entries, and the work was used up. Repeating it continues.
   bool settle(const Settlement& settlement);
+  // The reader has told its program of so many missed entries, with that delivered one.
+  void on_gap_reported(std::uint64_t entries, std::uint64_t position);
+  // The stream has dropped entries that the group wanted.
+  void add_missed(std::uint64_t entries);
   void on_timeout(std::uint64_t position);
   // After a reader's command.
   void on_use();

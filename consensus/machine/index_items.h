@@ -17,6 +17,8 @@
 //   list offers     the group, and up to `limit` entries that it would deliver. Without any,
 //   nothing
 //
+// With offers, `next` of `list offers` counts the missed entries that a reader has yet to report.
+//
 // A filter is a list of patterns with spaces between them. The empty one passes all subjects.
 //
 // Work is bounded (work.h). After `more`, `erase` continues at the answer's value, `find entry` at
@@ -131,6 +133,14 @@ void code(C& c, D& d) {
     c.require(d.settings <= kAllSettings && d.first >= 1 && d.first <= kKeptBytesMax / 2 &&
               (folder.empty() || (folder.starts_with(kGatewayKeys) && folder.ends_with('/'))));
   }
+}
+
+// From level 8 on, the stream's subjects follow the declaration, as a filter (routes.h).
+inline Bytes subjects_in(Bytes value) {
+  IndexDeclaration declaration;
+  Reader reader(value);
+  code(reader, declaration);
+  return reader.wrong() == Wrong::kNothing ? reader.rest() : Bytes();
 }
 
 // An entry that is older than its stream's index.

@@ -70,7 +70,7 @@ Answer list_subjects(const StreamTables& tables, const Stream& stream, const Req
 }
 
 Answer query_group(const State& state, const Stream& stream, const Request& request,
-                   AnswerWriter& out) {
+                   AnswerWriter& out, Next& next) {
   const GroupRecord* const record = state.streams.tables().groups.named(stream.id, request.end);
   if (record == nullptr) return {.status = Status::kNotFound};
   const GroupView group(stream, state.streams.tables(), *record);
@@ -79,6 +79,7 @@ Answer query_group(const State& state, const Stream& stream, const Request& requ
   if (request.kind == Kind::kListOffers) {
     offers = group.offers(request.limit, request.position.value, answer.more);
     if (offers.empty() && !answer.more) return answer;
+    next.number = record->missed - record->reported;
   }
   if (!out.add(group.describe(state.clock))) return {.status = Status::kTooLarge};
   for (const OfferItem& offer : offers) {
@@ -99,7 +100,7 @@ Answer query_index(const State& state, const Request& request, AnswerWriter& out
   if (request.kind == Kind::kDescribeIndex || request.kind == Kind::kListOffers)
     next.skip = state.level.value;
   if (request.kind == Kind::kDescribeGroup || request.kind == Kind::kListOffers) {
-    answer = query_group(state, *stream, request, out);
+    answer = query_group(state, *stream, request, out, next);
   } else if (request.kind == Kind::kDescribeIndex) {
     if (stream->index.is_on) answer = describe_index(state.streams, *stream, request, out);
   } else if (stream->is_indexed()) {

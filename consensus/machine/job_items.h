@@ -97,6 +97,8 @@ enum class Rejection : std::uint8_t {
   kRegistryFull,
   kGroupsFull,
   kPiecesFull,
+  kOtherCreator,  // it would change a stream that the other API has made
+  kOverlap,       // a stream of the other API has that subject
 };
 
 constexpr Answer rejected(Rejection why, std::uint64_t value = 0) {

@@ -8,18 +8,11 @@
 #include "consensus/machine/answer.h"
 #include "consensus/machine/blob.h"
 #include "consensus/machine/bounds.h"
+#include "consensus/machine/key_versions.h"
 #include "consensus/machine/shares.h"
 #include "consensus/machine/snapshot_map.h"
 
 namespace ringroad::machine {
-
-struct KeyRecord {
-  Blob value;
-  Revision created;           // when it last came to be
-  Revision modified;          // when it last changed
-  std::uint64_t version = 0;  // changes since it came to be, that one included
-  LeaseId lease;
-};
 
 inline KeyItem item_of(Bytes key, const KeyRecord& r) {
   return {r.created, r.modified, r.version, r.lease, key, r.value.bytes()};

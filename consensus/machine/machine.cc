@@ -1,10 +1,21 @@
 #include "consensus/machine/machine.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "consensus/machine/key_mirror.h"
+#include "consensus/machine/routes.h"
+#include "dataplane/base/agent_names.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
+
+StreamId mark_in(const KeyRecord& record) {
+  const std::string_view text = text_in(record.value.bytes());
+  StreamId newest;
+  std::from_chars(text.data(), text.data() + text.size(), newest.value);
+  return newest;
+}
 
 State::State(const Limits& l) : limits(l) {
   RR_CHECK(is_valid(limits));
@@ -38,6 +49,10 @@ Answer Machine::apply(Index index, Term term, Bytes payload) {
     const std::uint64_t events_bytes = state_->registry.history().memory_bytes();
     if (answer.status == Status::kOk) answer = execute(request, index, term);
     if (is_halted_) return answer;
+    if (answer.status == Status::kOk && rules().remembers_followers &&
+        (request.kind == Kind::kRaiseLevel || text_in(request.key).starts_with(kFollowerMarks))) {
+      import_marks();
+    }
     const Streams& streams = state_->streams;
     if (streams.has_buckets() || !streams.news().keys.empty()) mirror_keys(*state_, events);
     if (state_->registry.history().events().last() != events)
@@ -117,7 +132,7 @@ Answer Machine::execute_once(const Request& request, Index index) {
       return holds ? registry.put(request) : Answer{.status = Status::kCompareFailed};
     }
     default:  // execute() has dealt with all but those of streams
-      return execute_with_record(*state_, request, index);
+      return execute_by_subject(*state_, request, index);
   }
 }
 
@@ -138,8 +153,28 @@ Answer Machine::raise_level(const Request& request) {
     is_halted_ = true;
     return {.status = Status::kHalted};
   }
+  const bool stored_by_subject = rules().stores_by_subject;
   state_->raise_level(request.level);
+  if (!stored_by_subject && rules().stores_by_subject) tell_publishers(*state_, {});
   return {.value = state_->level.value};
+}
+
+// Level 7 keeps subscriptions as keys. An entry that writes one may follow the level's rise.
+void Machine::import_marks() {
+  Registry& registry = state_->registry;
+  for (;;) {
+    const auto at = registry.keys().map().lower_bound(bytes_in(kFollowerMarks));
+    if (at == registry.keys().map().end() ||
+        !text_in(at->first.bytes()).starts_with(kFollowerMarks))
+      return;
+    const Blob key = at->first;
+    const std::string_view text = text_in(key.bytes()).substr(kFollowerMarks.size());
+    const std::size_t space = text.find(' ');
+    if (space - 1 < kFollowerNameBytesMax && text.size() - space - 2 < kFollowerNameBytesMax)
+      state_->streams.import_mark(text.substr(0, space), text.substr(space + 1),
+                                  mark_in(at->second));
+    (void)registry.erase({.key = key.bytes()});
+  }
 }
 
 std::size_t Machine::tidy() {

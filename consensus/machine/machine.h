@@ -52,6 +52,9 @@ class Machine {
   std::size_t query(Bytes request, std::span<std::byte> to);
   // Ends the readings of all keys that nobody has continued since the last call.
   void end_idle_readings() { readings_.end_idle(*state_); }
+  // Likewise for listings (key_versions.h).
+  void end_idle_listings() { state_->registry.versions().close_idle(); }
+
   // Frees memory that readings and snapshots no longer need, a little at a time. Returns how much
   // work that was.
   std::size_t tidy();
@@ -80,6 +83,7 @@ class Machine {
   Answer execute_once(const Request& request, Index index);
   Answer advance_clock(const Request& request, Term term);
   Answer raise_level(const Request& request);
+  void import_marks();
   // cluster_record.cc
   Answer name_history(const Request& request, raft::EntryId entry);
   Answer jump_revision(const Request& request);

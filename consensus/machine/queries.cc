@@ -7,6 +7,7 @@
 #include "consensus/machine/index_queries.h"
 #include "consensus/machine/machine.h"
 #include "consensus/machine/queue.h"
+#include "consensus/machine/routes.h"
 #include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
@@ -34,17 +35,49 @@ Answer get(const Registry& registry, const Request& request, AnswerWriter& out) 
   return out.add(item_of(request.key, *record)) ? Answer{} : cut(out);
 }
 
-Answer range(const Registry& registry, const Request& request, AnswerWriter& out) {
-  const auto& map = registry.keys().map();
-  for (auto at = map.lower_bound(request.key); at != map.end(); ++at) {
-    const Bytes key = at->first.bytes();
-    if (!request.end.empty() && compare_bytes(key, request.end) >= 0) break;
+// A key is as the revision left it if it is no newer, or else as the first later change found it.
+Answer range(const Registry& registry, Revision revision, const Request& request,
+             AnswerWriter& out) {
+  const auto& keys = registry.keys().map();
+  const KeyVersions::Map& versions = registry.versions().map();
+  auto key = keys.lower_bound(request.key);
+  auto old = revision == registry.revision()
+                 ? versions.end()
+                 : versions.lower_bound(std::pair{request.key, Revision{}});
+  while (key != keys.end() || old != versions.end()) {
+    const bool is_old =
+        key == keys.end() || (old != versions.end() && KeyLess{}(old->first.first, key->first));
+    const Bytes name = is_old ? old->first.first.bytes() : key->first.bytes();
+    const KeyRecord& record = is_old ? old->second : key->second;
+    const bool is_visible =
+        record.modified <= revision && (!is_old || revision < old->first.second);
+    if (!request.end.empty() && compare_bytes(name, request.end) >= 0) break;
+    if (is_old) {
+      ++old;
+    } else {
+      ++key;
+    }
+    if (!is_visible) continue;
     if (out.items() == bounded(request.limit)) return {.more = true};
-    KeyItem item = item_of(key, at->second);
+    KeyItem item = item_of(name, record);
     if (request.has(kKeysOnly)) item.value = {};
     if (!out.add(item)) return cut(out);
   }
   return {};
+}
+
+// Listings together may keep as many old versions as there are keys, and some more.
+Answer list_keys(State& state, const Request& request, AnswerWriter& out) {
+  constexpr std::uint64_t kExtraBytes = 8 << 20;
+  Registry& registry = state.registry;
+  const Revision revision = request.has(kAtRevision) ? request.revision : registry.revision();
+  if (revision != registry.revision() && !registry.versions().is_open(revision))
+    return {.status = Status::kCompacted, .revision = registry.revision()};
+  Answer answer = range(registry, revision, request, out);
+  if (answer.more)
+    registry.versions().keep_open(revision, 3 * registry.keys().bytes() + kExtraBytes);
+  answer.revision = revision;
+  return answer;
 }
 
 bool is_watched(const Request& request, Bytes key) {
@@ -154,17 +187,28 @@ Answer list_leases(const State& state, const Request& request, AnswerWriter& out
   });
 }
 
+Capture capture_of(const Streams& streams, Bytes topic) {
+  const auto found = streams.find_capture(topic);
+  if (found == streams.map().end()) return Capture::kNone;
+  return found->second.keep.is_queue ? Capture::kQueue : Capture::kTopic;
+}
+
 // Without items: they are on the disk. It says where they begin, and how many to read.
 Result read_stream(const Streams& streams, const Request& request) {
   const Stream* const stream = streams.find_for(request);
-  if (stream == nullptr) return {.answer = {}, .next = {request.position.value}};
+  const std::uint32_t missed = streams.missed_in_removed(request);
+  if (stream == nullptr) {
+    const auto skip =
+        request.after != 0 ? missed : static_cast<std::uint32_t>(capture_of(streams, request.key));
+    return {.answer = {}, .next = {request.position.value, skip}};
+  }
   const bool is_other =
       request.revision.value == 0 && request.after != 0 && request.after != stream->id.value;
   const auto [from, last] = streams.kept_from(*stream, is_other ? 0 : request.position.value);
   const std::uint64_t kept = last + 1 - std::min(from, last + 1);
   const auto count = std::min<std::uint64_t>(kept, bounded(request.limit));
   return {.answer = {.count = static_cast<std::uint32_t>(count), .value = stream->id.value},
-          .next = {from}};
+          .next = {from, missed}};
 }
 
 Answer await_jobs(const State& state, const Request& request) {
@@ -213,6 +257,8 @@ StreamItem item_of(Bytes name, const Stream& stream, const StreamTables& tables,
                   .followers = static_cast<std::uint32_t>(stream.followers.size()),
                   .name = name,
                   .slowest = {}};
+  if (stream.is_dead_letters && tables.rules.keeps_dead_letters)
+    item.keep.when_full = WhenFull::kRefuse;
   if (stream.keep.is_queue) item.waiting = stream.last + 1 - stream.next + stream.returned.size();
   if (stream.is_scheduled) {
     for (auto at = groups.map().lower_bound(std::pair{stream.id, Bytes()});
@@ -234,6 +280,9 @@ Answer list_streams(const State& state, const Request& request, AnswerWriter& ou
   for (auto at = map.lower_bound(request.key); at != map.end(); ++at) {
     const Bytes name = at->first.bytes();
     if (!request.end.empty() && compare_bytes(name, request.end) >= 0) break;
+    if (request.has(kOfAgents) && !at->second.is_of_agents() &&
+        at->second.index.subjects.size() > 0)
+      continue;
     if (out.items() == bounded(request.limit) || state.work().is_spent()) return {.more = true};
     if (!out.add(item_of(name, at->second, state.streams.tables(), state.clock))) return cut(out);
   }
@@ -291,8 +340,6 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
   switch (request.kind) {
     case Kind::kGet:
       return {.answer = get(state.registry, request, out)};
-    case Kind::kRange:
-      return {.answer = range(state.registry, request, out)};
     case Kind::kWatch:
       return watch(state, request, out);
     case Kind::kReadLog:
@@ -314,7 +361,8 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
     case Kind::kListJobs:
       return {.answer = list_jobs(state, request, out)};
     case Kind::kListStreams:
-      return {.answer = list_streams(state, request, out), .next = {.skip = state.level.value}};
+      return {.answer = list_streams(state, request, out),
+              .next = {state.cluster.described.count(), state.level.value}};
     case Kind::kListQueues:
       return list_queues(state, request, out);
     case Kind::kAwaitEnds:
@@ -342,6 +390,8 @@ std::size_t Machine::answer_query(Bytes bytes, std::span<std::byte> to) {
   result.answer.status = decode(bytes, known_, request);  // a query changes nothing
   if (result.answer.status == Status::kOk) {
     if (request.kind == Kind::kReadAll) return readings_.answer(*state_, request, to);
+    if (request.kind == Kind::kRange)
+      return out.finish(request.kind, list_keys(*state_, request, out));
     result = answer_to(*state_, request, out);
   }
   result.answer.revision = revision();

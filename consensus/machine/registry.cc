@@ -124,6 +124,7 @@ Answer Registry::store(KeyTable::Place place, Bytes key, Bytes value, LeaseId le
   if (!keys_.has_room(place, exists, key, value.size(), *limits_))
     return {.status = Status::kNoRoom};
   revision_ = next(revision_);
+  if (exists) versions_.on_change(place->first, place->second, revision_);
   const Revision created = exists ? old.created : revision_;
   const std::uint64_t version = old.version + 1;
   place = keys_.put(place, exists, key, {stored_value, created, revision_, version, lease});
@@ -177,6 +178,7 @@ KeyTable::Place Registry::erase_at(KeyTable::Place place, EventType why) {
   const KeyRecord& record = place->second;
   const LeaseId lease = record.lease;
   if (lease != kNoLease) leases_.detach(lease, key);
+  versions_.on_change(key, record, revision_);
   history_.append_deletion(
       {.type = why, .key = key, .revision = revision_, .lease = lease},
       {.value = record.value, .created = record.created, .version = record.version},
@@ -268,7 +270,8 @@ Lease& Leases::change(LeaseId id) {
 }
 
 std::size_t Registry::tidy(std::size_t entries_max) {
-  return keys_.map().tidy(entries_max) + leases_.map().tidy(entries_max);
+  return keys_.map().tidy(entries_max) + leases_.map().tidy(entries_max) +
+         versions_.tidy(entries_max);
 }
 
 }  // namespace ringroad::machine

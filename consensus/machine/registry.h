@@ -18,6 +18,8 @@ class Registry {
   const KeyTable& keys() const { return keys_; }
   const Leases& leases() const { return leases_; }
   const History& history() const { return history_; }
+  const KeyVersions& versions() const { return versions_; }
+  KeyVersions& versions() { return versions_; }
   const Absences& absences() const { return leases_.absences; }
   Absences& absences() { return leases_.absences; }
 
@@ -58,6 +60,7 @@ class Registry {
   Work& work_;
   Revision revision_;
   KeyTable keys_;
+  KeyVersions versions_;
   Leases leases_;
   History history_;
 };

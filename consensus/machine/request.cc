@@ -14,7 +14,7 @@ namespace ringroad::machine {
 namespace {
 
 // Rules for a request's values, besides its layout.
-std::uint16_t flags_of(Kind kind) {
+std::uint16_t flags_of(Kind kind, Level level) {
   switch (kind) {
     case Kind::kDelete:
     case Kind::kWatch:
@@ -22,15 +22,22 @@ std::uint16_t flags_of(Kind kind) {
     case Kind::kCompareAndSwap:
       return kIfRevision | kIfValue | kIfAbsent | kThenDelete;
     case Kind::kRange:
-      return kKeysOnly;
+      return kKeysOnly | kAtRevision;
     case Kind::kReadAll:
       return kNextPage;
-    case Kind::kDeclare:
     case Kind::kSeek:
+      return rules_of(level).remembers_followers ? kIfAbsent | kOfRange : kIfAbsent;
+    case Kind::kDeclare:
     case Kind::kDeclareGroup:
       return kIfAbsent;
     case Kind::kFindEntry:
       return kBackwards;
+    case Kind::kErase:
+      return rules_of(level).erases_payloads ? kFromFiles : 0;
+    case Kind::kIndex:
+      return rules_of(level).has_creators ? kShared : 0;
+    case Kind::kListStreams:
+      return kOfAgents;
     default:
       return 0;
   }
@@ -114,6 +121,7 @@ void code_body(C& c, R& r) {
       break;
     case Kind::kDelete:
     case Kind::kRange:
+      if (r.kind == Kind::kRange && r.has(kAtRevision)) code_id(c, r.revision);
       code_span(c, r);
       break;
     case Kind::kGet:
@@ -234,14 +242,17 @@ auto field_test(const Request& r) {
   return [used](unsigned must, unsigned may) { return (used & ~may) == must; };
 }
 
-bool index_body_makes_sense(const Request& r) {
+bool index_body_makes_sense(const Request& r, Level level) {
   const auto uses = field_test(r);
   const bool has_filter = r.value.size() <= kFilterBytesMax;
   const std::string_view name = text_in(r.key);
   if (name.size() < 3 || (!name.starts_with("t/") && !name.starts_with("q/"))) return false;
   switch (r.kind) {
-    case Kind::kIndex:
-      return uses(kValue, 0) && is_row<IndexDeclaration>(r.value, 1);
+    case Kind::kIndex: {
+      const Bytes subjects = rules_of(level).stores_by_subject ? subjects_in(r.value) : Bytes();
+      return uses(kValue, 0) &&
+             is_row<IndexDeclaration>(r.value.first(r.value.size() - subjects.size()), 1);
+    }
     case Kind::kBackfill:
       return uses(kId, kValue) && (r.value.empty() || is_row<BackfillItem>(r.value, kScanMax));
     case Kind::kErase:
@@ -249,7 +260,7 @@ bool index_body_makes_sense(const Request& r) {
     case Kind::kDeclareGroup:
       return uses(kEnd | kValue, 0) && is_row<GroupDeclaration>(r.value, 1);
     case Kind::kDeliver:
-      return uses(kId | kEnd, kRevision | kValue) &&
+      return uses(kId | kEnd, kRevision | kValue | (rules_of(level).reports_gaps ? kAt : 0)) &&
              (r.value.empty() || is_row<OfferItem>(r.value, kTakenMax));
     case Kind::kAcknowledge:
       return uses(kEnd, kValue | kTime) && r.time >= Nanos{} && r.time <= kTimeToLiveMax &&
@@ -300,7 +311,7 @@ bool cluster_body_makes_sense(const Request& r) {
   if (r.key.empty() || r.key.size() > kStreamNameBytesMax || r.end.size() > kFollowerNameBytesMax) {
     return false;
   }
-  if (is_of_index(r.kind)) return index_body_makes_sense(r);
+  if (is_of_index(r.kind)) return index_body_makes_sense(r, level);
   if (r.kind == Kind::kRecordLoss) return uses(kId | kAt | kRevision, 0);
   const std::string_view key = text_in(r.key), end = text_in(r.end);
   if (key.starts_with(kPiecesPrefix)) return false;  // only their entry leads to them
@@ -354,7 +365,9 @@ bool cluster_body_makes_sense(const Request& r) {
       return uses(kId | kRevision, 0) ||
              (uses(kId | kValue, 0) && is_row<PositionItem>(r.value, kTakenMax));
     case Kind::kSeek:
-      return uses(kAt | kEnd, kId);
+      return uses(kAt | kEnd, kId) &&
+             (!r.has(kOfRange) || (r.has(kIfAbsent) && key.starts_with("t/") && key.size() > 2 &&
+                                   key.find(' ') == key.npos));
     case Kind::kReadStream:
       return uses(kAt, kId | kLimit | kTime | kRevision |
                            (key.starts_with(kEndedPrefix) ? kLease : 0)) &&
@@ -419,7 +432,7 @@ bool body_makes_sense(const Request& r, Level level) {
   code_body(reader, r);
   if (reader.wrong() == Wrong::kTooLarge) return Status::kTooLarge;
   const bool is_good = reader.wrong() == Wrong::kNothing && reader.rest().empty() &&
-                       (r.flags & ~flags_of(r.kind)) == 0 && session_makes_sense(r) &&
+                       (r.flags & ~flags_of(r.kind, level)) == 0 && session_makes_sense(r) &&
                        body_makes_sense(r, level);
   return is_good ? Status::kOk : Status::kBadRequest;
 }

@@ -27,7 +27,7 @@
 //   advance clock     term 8, time 8 (ns)
 //   raise level       level 4, zero 4
 //   get               key size 2, zero 6, key
-//   range             key size 2, end size 2, limit 4, key, end
+//   range             key size 2, end size 2, limit 4, key, end; with kAtRevision: revision 8 first
 //   watch             revision 8, skip 4, zero 4, key size 2, end size 2, limit 4, key, end
 //   read log          position 8, limit 4, zero 4
 //   lease left        lease 8
@@ -103,6 +103,16 @@
 //   hold leases    limit: a node; after: its run. It is away for `time` at most (absences.h).
 //                  Without `time`, it is back. A member takes it only from that node itself
 //
+// Level 8 adds subscriptions (subscriptions.h), reports of gaps, and storing by subject (routes.h):
+//
+//   seek           with kOfRange: the follower subscribes to the pattern `key`
+//   remove stream  with `end`, `key` may be such a pattern
+//   deliver        position: the missed entries that the reader reports with the first offer
+//   index          the stream's subjects follow the declaration in the value. With kShared, an
+//                  existing stream gets its index as before level 8, without a creator
+//   erase          with kFromFiles: each member also rewrites the files that have the entries
+//   list streams   with kOfAgents: without those that have only the subjects of a declaration
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -110,6 +120,9 @@
 // afterwards. The answer has its first page, and its number for the next ones. The key is then the
 // last one that the client has. With kNextPage there is none, and the page follows that of the
 // latest answer: so a client asks for several at once.
+//
+// A `range` that has more keeps its revision readable on that node (key_versions.h). Further pages
+// name it, with kAtRevision.
 //
 // The lists begin with the first id behind `after`.
 //
@@ -222,14 +235,18 @@ constexpr bool is_internal(Kind kind) {
 
 // Exactly one of the first three in a compare and swap.
 enum Flag : std::uint16_t {
-  kIfRevision = 1,   // the key's last change was at `revision`
-  kIfValue = 2,      // its value is `expected`
-  kIfAbsent = 4,     // it is not there
-  kThenDelete = 8,   // in place of the new value; not with kIfAbsent
-  kOfRange = 16,     // delete, watch: all of [key, end)
-  kKeysOnly = 32,    // range: without values
-  kNextPage = 64,    // read all
-  kBackwards = 128,  // find entry
+  kIfRevision = 1,    // the key's last change was at `revision`
+  kIfValue = 2,       // its value is `expected`
+  kIfAbsent = 4,      // it is not there
+  kThenDelete = 8,    // in place of the new value; not with kIfAbsent
+  kOfRange = 16,      // delete, watch: all of [key, end); seek: all topics that match
+  kKeysOnly = 32,     // range: without values
+  kNextPage = 64,     // read all
+  kBackwards = 128,   // find entry
+  kAtRevision = 256,  // range: as the keys were at `revision`
+  kFromFiles = 512,   // erase
+  kOfAgents = 1024,   // list streams
+  kShared = 2048,     // index
 };
 
 struct Request {

@@ -101,6 +101,13 @@ bool is_first_span_unread(const Stream& stream) {
          stream.spans.front().last;
 }
 
+// To make room.
+bool may_drop_first_span(const Stream& stream, const Rules& rules) {
+  if (stream.is_dead_letters && rules.keeps_dead_letters) return false;
+  if (stream.when_full(rules) == WhenFull::kDropOldest) return true;
+  return stream.followers.empty() ? stream.keeps_unread(rules) : !is_first_span_unread(stream);
+}
+
 std::uint64_t entries_needed(const Streams& streams, const Stream& stream, std::uint64_t first,
                              std::uint64_t last) {
   if (first > last) return 0;
@@ -160,9 +167,7 @@ bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, cons
 
 bool make_room(Stream& stream, std::uint64_t bytes, const Rules& rules) {
   while (!stream.spans.empty() && stream.bytes + bytes > stream.keep.bytes_max) {
-    const bool may_drop = stream.keep.when_full == WhenFull::kDropOldest ||
-                          (!stream.followers.empty() && !is_first_span_unread(stream));
-    if (!may_drop) return false;
+    if (!may_drop_first_span(stream, rules)) return false;
     const bool keeps_last = bytes == 0 && stream.spans.size() == 1;
     if (has_fine_spans(stream, rules) &&
         cut_first_span(stream, stream.bytes + bytes - stream.keep.bytes_max, keeps_last)) {

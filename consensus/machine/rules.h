@@ -60,6 +60,18 @@ struct Rules {
   bool cancel_frees_key = false;  // the job's idempotency key
   // Delays count the cluster's downtime, and leases outlast a planned restart (downtime.h).
   bool counts_downtime = false;
+
+  // A full topic waits for its named followers, if Keep::keeps_unread() says so.
+  bool keeps_unread = false;
+  bool keeps_dead_letters = false;  // whatever their size
+  // No entry exceeds its stream's limit, and without a limit a large one counts just its bytes.
+  bool has_exact_limits = false;
+  bool remembers_followers = false;  // subscriptions.h
+  bool reports_gaps = false;         // to consumer groups
+  // Only a stream's creator, an agent or the gateway, changes its settings (stream.h).
+  bool has_creators = false;
+  bool stores_by_subject = false;  // routes.h
+  bool erases_payloads = false;    // of single entries, on request
 };
 
 constexpr Rules rules_of(Level level) {
@@ -79,7 +91,15 @@ constexpr Rules rules_of(Level level) {
           .keeps_spent = level >= kLevelResults,
           .judges_workers = level >= kLevelResults,
           .cancel_frees_key = level >= kLevelResults,
-          .counts_downtime = level >= kLevelResults};
+          .counts_downtime = level >= kLevelResults,
+          .keeps_unread = level >= kLevelKnown,
+          .keeps_dead_letters = level >= kLevelKnown,
+          .has_exact_limits = level >= kLevelKnown,
+          .remembers_followers = level >= kLevelKnown,
+          .reports_gaps = level >= kLevelKnown,
+          .has_creators = level >= kLevelKnown,
+          .stores_by_subject = level >= kLevelKnown,
+          .erases_payloads = level >= kLevelKnown};
 }
 
 }  // namespace ringroad::machine

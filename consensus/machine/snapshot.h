@@ -33,12 +33,13 @@
 //                  announces: is scheduled 1, unindexed until 8, and if scheduled: each span's
 //                  entries 8, each hold's ticket 4 and has started 1, and a row of workers: lease
 //                  8, failures 4, seen at 8. With bit 1, the IndexState follows, and with bit 2 the
-//                  creator 4
+//                  creator 4. Before that come, with bit 4: IndexState::creator 1; with bit 5:
+//                  subjects size 2, subjects; with bit 6: erased first 8, erased last 8
 //   rows           table 1 (stream_tables.h), stream 8, and then by table. 1: last 8, first 8.
 //                  2: position 8, phase 1, has crashed 1, passes 1, attempts 4, due 8, returned by
 //                  8, error size 2, error. 3: id 8, first 8, last 8. 4: key size 2, key, expires at
-//                  8, position 8, id 8. 5 to 8 have subjects and groups, and 9 has tasks
-//                  (snapshot_records.h)
+//                  8, position 8, id 8. 5 to 8 have subjects and groups, 9 has tasks, and 10 has
+//                  subscriptions (snapshot_records.h)
 //   trailer        the state's hash 8
 //
 // Leases, sessions, keys, streams and rows stand in ascending order, all once. A time of 2^63 - 1

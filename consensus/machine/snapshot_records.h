@@ -248,11 +248,14 @@ void code(C& c, R& r) {
   bool has_losses = s.lost_entries > 0 || !s.lost.empty();
   c.number(spans);
   code_flag(c, has_losses);
-  constexpr unsigned kSchedule = 1, kIndex = 2, kCreator = 4, kRules = 8;
-  unsigned parts = (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) |
-                   (s.index.is_on ? kIndex : 0) | (s.creator != 0 ? kCreator : 0) |
-                   (s.rules != QueueRules{} ? kRules : 0);
-  code_enum(c, parts, 16);
+  constexpr unsigned kSchedule = 1, kIndex = 2, kCreator = 4, kRules = 8, kIndexCreator = 16,
+                     kSubjects = 32, kErased = 64;
+  unsigned parts =
+      (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) | (s.index.is_on ? kIndex : 0) |
+      (s.creator != 0 ? kCreator : 0) | (s.rules != QueueRules{} ? kRules : 0) |
+      (s.index.creator != Creator::kUnknown ? kIndexCreator : 0) |
+      (s.index.subjects.size() > 0 ? kSubjects : 0) | (s.index.erased_first != 0 ? kErased : 0);
+  code_enum(c, parts, 128);
   if constexpr (C::kReads) {
     c.require(spans <= kSpansMax);
     s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
@@ -285,6 +288,18 @@ void code(C& c, R& r) {
   if ((parts & kSchedule) != 0) code_schedule(c, s);
   if ((parts & kIndex) != 0) code(c, s.index);
   if ((parts & kRules) != 0) code_rules(c, s);
+  if ((parts & kIndexCreator) != 0) {
+    code_enum(c, s.index.creator, 3);
+    if constexpr (C::kReads) c.require(s.index.is_on && s.index.creator != Creator::kUnknown);
+  }
+  if ((parts & kSubjects) != 0) code_name(c, s.index.subjects, UINT16_MAX);
+  if ((parts & kErased) != 0) {
+    c.number(s.index.erased_first);
+    c.number(s.index.erased_last);
+    if constexpr (C::kReads)
+      c.require(s.index.erased_first != 0 && s.index.erased_first <= s.index.erased_last);
+  }
+  if constexpr (C::kReads) c.require(s.index.is_on || (parts & (kSubjects | kErased)) == 0);
   if ((parts & kCreator) == 0) return;
   c.number(s.creator);
   if constexpr (C::kReads) c.require(s.creator != 0);
@@ -418,12 +433,23 @@ void code(C& c, R& r) {
   }
   code_nanos(c, g.expires_at);
   code_nanos(c, g.subscribed_until);
-  constexpr unsigned kContended = 1, kCounting = 2;
-  unsigned flags =
-      (g.is_contended ? kContended : 0) | (g.uncounted_subject.size() > 0 ? kCounting : 0);
-  code_enum(c, flags, 4);
+  constexpr unsigned kContended = 1, kCounting = 2, kMissed = 4;
+  unsigned flags = (g.is_contended ? kContended : 0) |
+                   (g.uncounted_subject.size() > 0 ? kCounting : 0) | (g.missed > 0 ? kMissed : 0);
+  code_enum(c, flags, 8);
   if constexpr (C::kReads) g.is_contended = (flags & kContended) != 0;
   if ((flags & kCounting) != 0) code_name(c, g.uncounted_subject, kSubjectBytesMax);
+  if ((flags & kMissed) == 0) return;
+  for (auto* field : {&g.missed, &g.reported, &g.reported_at}) c.number(*field);
+  if constexpr (C::kReads) c.require(g.missed > 0 && g.reported <= g.missed);
+}
+
+template <typename C, Coded<TableRow<Subscriptions>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  code_name(c, r.key.second, kStreamNameBytesMax + kFollowerNameBytesMax);
+  code_id(c, r.value.removed);
+  c.number(r.value.entries);
 }
 
 template <typename C, Coded<TableRow<PendingRecords>> R>

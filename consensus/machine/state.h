@@ -38,6 +38,9 @@ struct State {
   Work& work() const { return streams.tables().work; }
 };
 
+// The value of a key under kFollowerMarks.
+StreamId mark_in(const KeyRecord& record);
+
 // Turns a backup's state into the first one of a new history. Machines that restore the same backup
 // for the same members get the same result.
 void begin_new_history(State& state, Bytes backup_id, raft::NodeSet members);

@@ -46,9 +46,17 @@ using LostRanges = absl::btree_map<std::uint64_t, std::uint64_t>;
 // The position behind the range that has `position`; without one, `position` itself.
 std::uint64_t lost_until(const LostRanges& lost, std::uint64_t position);
 
+// Who has made an indexed stream. kUnknown: it got its index before level 8, and both may change
+// it.
+enum class Creator : std::uint8_t { kUnknown, kAgent, kGateway };
+
 // Of a stream whose entries are in the EntryIndex (entries.h).
 struct IndexState {
   bool is_on = false;
+  Creator creator = Creator::kUnknown;
+  Blob subjects;  // patterns with spaces between them (routes.h)
+  // The entries that were erased from the files lie in this range. 0: there are none.
+  std::uint64_t erased_first = 0, erased_last = 0;
   IndexRules rules;
   // Older entries that the index still lacks. Both 0: none.
   std::uint64_t backfill_from = 0, backfill_end = 0;
@@ -90,9 +98,9 @@ struct Stream {
   // A queue under the rules of level 4 (queue.h). Its `returned` is empty.
   bool is_scheduled = false;
   absl::btree_map<LeaseId, WorkerRecord> workers;
-  std::uint64_t unindexed_until = 0;  // JobIds has the ids of all later entries
-  std::uint64_t deleted_entries = 0;  // behind `first`; follows from DeletedRanges
-  bool is_inbox = false;              // follows from the name
+  std::uint64_t unindexed_until = 0;               // JobIds has the ids of all later entries
+  std::uint64_t deleted_entries = 0;               // behind `first`; follows from DeletedRanges
+  bool is_inbox = false, is_dead_letters = false;  // follow from the name
   // From level 7 on.
   QueueRules rules;
   StartCredit credit;
@@ -102,6 +110,13 @@ struct Stream {
 
   // Then the index decides what goes, and one span only repeats its totals.
   bool is_indexed() const { return index.is_on && index.backfill_end == 0; }
+  bool is_of_agents() const { return !index.is_on || index.creator == Creator::kAgent; }
+  bool keeps_unread(const Rules& level) const { return level.keeps_unread && keep.keeps_unread(); }
+  // As its publishers see it.
+  WhenFull when_full(const Rules& level) const {
+    if (is_dead_letters && level.keeps_dead_letters) return WhenFull::kRefuse;
+    return keeps_unread(level) ? WhenFull::kWait : keep.when_full;
+  }
   std::uint64_t entries() const { return last + 1 - first - deleted_entries; }
   std::uint64_t lost_until(std::uint64_t position) const {
     return machine::lost_until(lost, position);
@@ -151,6 +166,7 @@ struct StreamNews {
   std::vector<Appended> appended;
   std::vector<Changed> changed;
   std::vector<Deleted> deleted;
+  std::vector<Deleted> erased;  // no file may keep the payloads of those that have gone
   std::vector<KeyWrite> keys;
   bool has_other_copies = false;  // a stream is kept by another number of members now
 };

@@ -49,6 +49,9 @@ inline constexpr std::size_t kRowsMax = 8;
 // Only a publisher tells kWait from kRefuse.
 enum class WhenFull : std::uint8_t { kDropOldest, kWait, kRefuse };
 
+// A topic's jobs have no timeout, so this value of it can mean something else: see keeps_unread().
+inline constexpr Nanos kKeepsUnreadMark = seconds(30) + Nanos{1};
+
 struct Keep {
   bool is_queue = false;      // entries stay until they are acknowledged
   bool is_temporary = false;  // the stream itself goes `age_max` after its last use
@@ -58,6 +61,12 @@ struct Keep {
   std::uint64_t bytes_max = 1 << 30;
   Nanos age_max;  // 0: none
   Nanos patience = seconds(30);
+
+  // It drops old entries that all named followers have read, and otherwise waits for them. Level 7
+  // stores this setting, and drops. So a topic declared during an upgrade gets the rule afterwards.
+  constexpr bool keeps_unread() const {
+    return when_full == WhenFull::kDropOldest && patience == kKeepsUnreadMark;
+  }
 
   constexpr bool operator==(const Keep&) const = default;
 };
@@ -76,6 +85,8 @@ constexpr Keep with_settings(Keep keep, const Keep& from, std::uint32_t settings
   return keep;
 }
 
+inline constexpr Keep kUsualTopic{
+    .bytes_max = kKeptBytesMax, .age_max = {}, .patience = kKeepsUnreadMark};
 // What a first job or letter makes.
 inline constexpr Keep kUsualQueue{.is_queue = true, .when_full = WhenFull::kWait, .age_max = {}};
 

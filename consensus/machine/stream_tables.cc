@@ -280,7 +280,7 @@ std::uint64_t StreamTables::rows() const {
 bool StreamTables::has_rows(StreamId stream) const {
   bool has_any = false;
   for_each_table(*this, [&]<typename Table>(std::uint8_t, const Table& table) {
-    if (std::same_as<Table, Tasks>) return;
+    if (std::same_as<Table, Tasks> || std::same_as<Table, Subscriptions>) return;
     const auto at = table.map().lower_bound(typename Table::Key{stream, {}});
     has_any |= at != table.map().end() && at->first.first == stream;
   });
@@ -290,7 +290,7 @@ bool StreamTables::has_rows(StreamId stream) const {
 std::uint32_t StreamTables::erase_some(StreamId stream, std::uint32_t rows_max) {
   std::uint32_t erased = 0;
   for_each_table(*this, [&]<typename Table>(std::uint8_t, Table& table) {
-    if (std::same_as<Table, Tasks>) return;
+    if (std::same_as<Table, Tasks> || std::same_as<Table, Subscriptions>) return;
     for (; erased < rows_max; erased += Table::kRowCost) {
       const auto at = table.map().lower_bound(typename Table::Key{stream, {}});
       if (at == table.map().end() || at->first.first != stream) return;

@@ -12,6 +12,7 @@
 
 #include "consensus/machine/entry_index.h"
 #include "consensus/machine/group_tables.h"
+#include "consensus/machine/subscriptions.h"
 #include "consensus/machine/tasks.h"
 
 namespace ringroad::machine {
@@ -147,6 +148,7 @@ struct StreamTables {
   GroupRecords groups;
   PendingRecords pending;
   Tasks tasks;
+  Subscriptions subscriptions;
   // From level 7 on (downtime.h): of all outages, and the clock after the latest one.
   Nanos downtime, resumed_at;
 
@@ -171,6 +173,7 @@ void for_each_table(Tables& tables, With with) {
   with(std::uint8_t{7}, tables.groups);
   with(std::uint8_t{8}, tables.pending);
   with(std::uint8_t{9}, tables.tasks);
+  with(std::uint8_t{10}, tables.subscriptions);
 }
 
 }  // namespace ringroad::machine

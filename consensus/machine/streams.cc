@@ -21,21 +21,23 @@ namespace {
 // Each entry with pieces takes one of the cluster's streams. So it counts as at least this part of
 // its own stream's limit, or of a TiB.
 constexpr std::uint64_t kLargeEntriesOfLimit = 16'384;
-std::uint64_t counted_bytes(std::uint64_t pieces_bytes, const Keep& keep) {
+std::uint64_t counted_bytes(std::uint64_t pieces_bytes, const Keep& keep, const Rules& rules) {
+  if (rules.has_exact_limits && keep.bytes_max == kKeptBytesMax) return pieces_bytes;
   const std::uint64_t least =
       std::min(keep.bytes_max, std::uint64_t{1} << 40) / kLargeEntriesOfLimit;
   return pieces_bytes == 0 ? 0 : std::max(pieces_bytes, least);
 }
 
 // Lets the entries with pieces count as they would under the new limit.
-void count_pieces_anew(const Streams::Map& map, Stream& stream, const Keep& keep) {
+void count_pieces_anew(const Streams::Map& map, Stream& stream, const Keep& keep,
+                       const Rules& rules) {
   auto pieces = map.lower_bound(pieces_name(stream.id, stream.first));
   for (Stream::Span& span : stream.spans) {
     std::uint64_t before = 0, after = 0;
     for (const Blob end = pieces_name(stream.id, span.last + 1);
          pieces != map.end() && KeyLess{}(pieces->first, end); ++pieces) {
-      before += counted_bytes(pieces->second.bytes, stream.keep);
-      after += counted_bytes(pieces->second.bytes, keep);
+      before += counted_bytes(pieces->second.bytes, stream.keep, rules);
+      after += counted_bytes(pieces->second.bytes, keep, rules);
     }
     before = std::min(before, span.bytes);
     span.bytes += after - before;
@@ -81,13 +83,6 @@ PostTerms terms_of(const PostItem& item, Bytes stream, std::uint64_t pieces_byte
   const std::uint64_t least = bytes - std::min(bytes - 1, kHeadBytes + pieces_bytes / 64);
   terms.size_bytes = size(std::max<std::uint64_t>(terms.size_bytes, least));
   return terms;
-}
-
-// A named follower may no longer need the entries from there on.
-void release_from(Stream& stream, std::uint64_t position) {
-  std::uint64_t& from = stream.index.sweep_from;
-  if (stream.is_indexed() && stream.index.rules.keeps_for_groups)
-    from = from == 0 ? position : std::min(from, position);
 }
 
 bool has_valid_jobs(const Stream& stream, const Rules& rules) {
@@ -186,6 +181,7 @@ void Streams::count(std::int64_t sign, const Blob& name, const Stream& stream) {
                      StateTable::kStreams, sign,
                      times(sign, kStreamBytes + blob_bytes(name.size())));
   count(sign, home.value, Sizes::of(stream));
+  count_subjects(sign, stream);
   tables_.work.add(3 * kRowWork + stream.followers.size() + stream.held.size() / 8);
 }
 
@@ -297,7 +293,7 @@ bool Streams::has_pieces(StreamId owner) const {
 
 std::uint64_t Streams::counted_pieces_bytes(const Stream& owner, std::uint64_t position) const {
   const Stream* const pieces = find(pieces_name(owner.id, position).bytes());
-  return pieces == nullptr ? 0 : counted_bytes(pieces->bytes, owner.keep);
+  return pieces == nullptr ? 0 : counted_bytes(pieces->bytes, owner.keep, rules());
 }
 
 bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
@@ -313,6 +309,7 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
   }
   for (const Stream::Span& span : stream.spans) stream.bytes += span.bytes;
   stream.is_inbox = is_inbox_name(text_in(name));
+  stream.is_dead_letters = text_in(name).starts_with("d/");
   if (stream.index.is_on) {
     if (!rules().has_entry_tables || stream.index.backfill_end > stream.last + 1) return false;
     stream.index.mirrored_subjects = Blob(bytes_in(bucket_subjects_of(text_in(name))));
@@ -329,6 +326,9 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
 Answer Streams::execute(const Request& request, Index index, Nanos now, const Leases& leases) {
   if (request.kind == Kind::kDeclare) return declare(request, index, now);
   if (request.kind == Kind::kIndex) return declare_index(request, index, now);
+  if (request.kind == Kind::kSeek && request.has(kOfRange)) return subscribe(request);
+  if (request.kind == Kind::kRemoveStream && !request.end.empty() && rules().remembers_followers)
+    return unsubscribe(request, now);
   const auto at = map_.find(request.key);
   if (at == map_.end()) return {.status = Status::kNotFound};
   if (request.kind != Kind::kRemoveStream && tables_.tasks.has(at->second.id, TaskKind::kImport))
@@ -365,6 +365,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       return shorten_key_window(at->second, request.time, now);
     case Kind::kConfigure: {
       const Keep keep = with_settings(at->second.keep, keep_in(request), request.limit);
+      if (at->second.index.creator == Creator::kGateway) return rejected(Rejection::kOtherCreator);
       return is_valid(keep) ? configure(at, keep, now) : Answer{.status = Status::kCompareFailed};
     }
     case Kind::kRecordLoss:
@@ -376,23 +377,13 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
     default:
       RR_CHECK(request.kind == Kind::kRemoveStream);
   }
-  if (request.end.empty()) {
-    remove(at);
-    return {};
-  }
-  return change(at, [&](Stream& stream) {
-    const auto group = tables_.groups.map().find(std::pair{stream.id, request.end});
-    if (group != tables_.groups.map().end()) {
-      Group(stream, tables_, news_, now, group).remove();
-      return Answer{};
-    }
-    release_from(stream, stream.first);
-    return Answer{.status =
-                      stream.followers.erase(request.end) == 1 ? Status::kOk : Status::kNotFound};
-  });
+  if (!request.end.empty()) return remove_follower(at, request.end, now);
+  remove(at);
+  return {};
 }
 
 void Streams::remove(Map::Iterator at) {
+  remember_followers(at->first.bytes(), at->second);
   const StreamId id = at->second.id;
   const Blob name = at->first;
   erase(at);
@@ -434,6 +425,8 @@ Streams::Map::Iterator Streams::find_or_make(Bytes name, const Keep& keep, Index
   made.next = keep.is_queue ? first : 1;
   made.is_scheduled = keep.is_queue && rules().schedules_jobs;
   made.is_inbox = is_inbox_name(text_in(name));
+  made.is_dead_letters = text_in(name).starts_with("d/");
+  if (!enter_followers(name, made)) return map_.end();
   at = map_.insert(at, Blob(name), std::move(made));
   names_[at->second.id] = at->first;
   enter(at->first, at->second);
@@ -446,6 +439,8 @@ Answer Streams::declare(const Request& request, Index index, Nanos now) {
   const auto at = find_or_make(request.key, keep, index);
   if (at == map_.end()) return {.status = Status::kNoRoom};
   if (at->second.keep.is_queue != keep.is_queue) return {.status = Status::kCompareFailed};
+  if (at->second.index.creator == Creator::kGateway && !request.has(kIfAbsent))
+    return rejected(Rejection::kOtherCreator);
   return configure(at, Keep(request.has(kIfAbsent) ? at->second.keep : keep), now);
 }
 
@@ -465,7 +460,7 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
   const Blob name = at->first;
   const Answer answer = change(at, [&](Stream& stream) {
     if (rules().has_fine_spans && stream.keep.bytes_max != keep.bytes_max) {
-      count_pieces_anew(map_, stream, keep);
+      count_pieces_anew(map_, stream, keep, rules());
     }
     stream.keep = keep;
     stream.used_at = now;
@@ -559,18 +554,23 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
         (is_delayed && is_full(StateTable::kDelayedJobs))) {
       return stop(no_room(WhenFull::kRefuse));
     }
+    if (rules().has_exact_limits && !item.terms && !ends_jobs && !stream.keep.is_temporary &&
+        item.payload.size() + pieces_bytes > stream.keep.bytes_max) {
+      return stop({.status = Status::kTooLarge, .value = stream.keep.bytes_max});
+    }
     std::optional<PostTerms> terms;
     if (stream.index.is_on) {
       terms = terms_of(item, request.key, pieces_bytes);
       const Answer kept = append_indexed(stream, entries, item, *terms, pieces_bytes, now);
       if (kept.status != Status::kOk)
-        return stop(item.terms ? kept : no_room(stream.keep.when_full));
-    } else if (const auto bytes = item.payload.size() + counted_bytes(pieces_bytes, stream.keep);
+        return stop(item.terms ? kept : no_room(stream.when_full(rules())));
+    } else if (const auto bytes =
+                   item.payload.size() + counted_bytes(pieces_bytes, stream.keep, rules());
                !ends_jobs && needs_more_spans(stream, bytes, now, rules()) &&
                is_full(StateTable::kMemory)) {
       return stop(no_room(WhenFull::kRefuse));
     } else if (!append(stream, item.payload, pieces_bytes, now)) {
-      return stop(no_room(stream.keep.when_full));
+      return stop(no_room(stream.when_full(rules())));
     }
     const std::uint64_t id = job_id_of(item.payload);
     if (has_ids && id != 0 && !index_last_job(stream, id)) stream.unindexed_until = stream.last;
@@ -586,7 +586,7 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
 bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now,
                      std::uint64_t bytes_min) {
   const std::uint64_t bytes =
-      std::max(bytes_min, payload.size() + counted_bytes(pieces_bytes, stream.keep));
+      std::max(bytes_min, payload.size() + counted_bytes(pieces_bytes, stream.keep, rules()));
   const std::size_t spans = stream.spans.size();
   if (!make_room(stream, bytes, rules())) return false;
   add_to_spans(
@@ -595,29 +595,6 @@ bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, 
   stream.used_at = now;
   news_.appended.push_back({stream.id, stream.last, payload});
   return true;
-}
-
-bool Streams::may_add_follower(const Stream& stream) const {
-  return stream.followers.size() < kStreamFollowersMax &&
-         tables_.shares.admits(stream.id.value, StateTable::kFollowers) &&
-         tables_.shares.admits(stream.id.value, StateTable::kConsumerBytes);
-}
-
-// A position moves only forward, since two requests may pass each other.
-Answer Streams::seek(Stream& stream, const Request& request) {
-  if (stream.keep.is_queue) return {.status = Status::kBadRequest};
-  const std::uint64_t position = std::min(request.position.value, stream.last + 1);
-  auto at = stream.followers.find(request.end);
-  if (request.has(kIfAbsent)) {
-    if (at != stream.followers.end()) return {.value = at->second};
-    if (!may_add_follower(stream)) return {.status = Status::kNoRoom};
-    at = stream.followers.emplace(Blob(request.end), position).first;
-  } else if (at == stream.followers.end() || stream.id.value != request.after) {
-    return {.status = Status::kNotFound};
-  }
-  release_from(stream, at->second);
-  at->second = std::max(at->second, position);
-  return {.value = at->second};
 }
 
 void Streams::discard_some() {

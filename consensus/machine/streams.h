@@ -2,9 +2,9 @@
 // followers have read. Payloads are no part of the state. A command hands them on (news()), and
 // each node keeps them on its disk (consensus/stream).
 //
-// Files: streams.cc (commands), streams_jobs.cc (jobs, and the rows of level 4), streams_results.cc
-// (results and dead letters), streams_index.cc (subjects and groups), streams_clock.cc (timers),
-// streams_tasks.cc.
+// Files: streams.cc (commands), streams_followers.cc, streams_jobs.cc (jobs, and the rows of level
+// 4), streams_results.cc (results and dead letters), streams_index.cc (subjects and groups),
+// streams_clock.cc (timers), streams_tasks.cc, routes.cc.
 #pragma once
 
 #include <optional>
@@ -62,6 +62,8 @@ class Streams {
   const Stream* find_for(const Request& read) const;
   // The map's end if there is none, or it holds pieces.
   Map::ConstIterator find(StreamId id) const;
+  // The stream that has the subject of a topic which does not exist; else the map's end.
+  Map::ConstIterator find_capture(Bytes topic) const;
   // Whether some stream is not kept by all members.
   bool has_few_copies() const { return few_copies_ > 0; }
   // Whether a worker would get a job now. kNoLease: one that asks by `take`.
@@ -71,6 +73,13 @@ class Streams {
   }
   // 0: the stream keeps no such job, unless it is unindexed.
   std::uint64_t position_of_job(const Stream& stream, std::uint64_t id) const;
+  // Of a `read stream` whose topic was removed: the entries there from its position on.
+  std::uint32_t missed_in_removed(const Request& read) const;
+  // The follower's row for that topic or pattern (subscriptions.h). Null: there is none.
+  const Subscription* find_gap(Bytes stream, Bytes follower) const;
+  // Subscribes a follower that has seen the streams up to `newest`.
+  void import_mark(std::string_view pattern, std::string_view name, StreamId newest);
+
   std::uint64_t followers() const { return tables_.shares.used(StateTable::kFollowers); }
   std::uint64_t lost_entries() const { return lost_entries_; }
   const Map& map() const { return map_; }
@@ -83,6 +92,7 @@ class Streams {
     news_.appended.clear();
     news_.changed.clear();
     news_.deleted.clear();
+    news_.erased.clear();
     news_.has_other_copies = false;
   }
 
@@ -115,6 +125,7 @@ class Streams {
   [[nodiscard]] bool accept_row(const NameInStream& name, const GroupRecord& group);
   [[nodiscard]] bool accept_row(const PendingRecords::Key& key, const PendingRecord& row);
   [[nodiscard]] bool accept_row(const Tasks::Key& key, const Task& task);
+  [[nodiscard]] bool accept_row(const NameInStream& key, const Subscription& row);
 
  private:
   struct DueLess {
@@ -138,7 +149,6 @@ class Streams {
   void count(std::int64_t sign, HolderId holder, const Sizes& sizes);
   void count(std::int64_t sign, const Blob& name, const Stream& stream);
   bool may_make(Bytes name) const;
-  bool may_add_follower(const Stream& stream) const;
   void enter(const Blob& name, const Stream& stream);
   void leave(const Blob& name, const Stream& stream);
   void erase(Map::Iterator at);
@@ -160,11 +170,25 @@ class Streams {
   // These two return false if the work is used up first.
   bool drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from = 0);
   bool drop_rows_before(StreamId owner, std::uint64_t end);
-  Answer seek(Stream& stream, const Request& request);
   Answer post(Stream& stream, const Request& request, std::uint64_t pieces_bytes, Nanos now);
   // 0: it has no pieces.
   std::uint64_t counted_pieces_bytes(const Stream& owner, std::uint64_t position) const;
   bool has_pieces(StreamId owner) const;
+
+  // streams_followers.cc
+  bool may_add_follower(const Stream& stream) const;
+  Answer seek(Stream& stream, const Request& request);
+  Answer remove_follower(Map::Iterator at, Bytes name, Nanos now);
+  std::uint64_t take_gap(Bytes stream, Bytes follower);
+  std::vector<Blob> topics_matching(std::string_view pattern) const;
+  Answer subscribe(const Request& request);
+  Answer unsubscribe(const Request& request, Nanos now);
+  [[nodiscard]] bool enter_followers(Bytes name, Stream& made);
+  void remember_followers(Bytes name, const Stream& removed);
+
+  // routes.cc
+  void count_subjects(std::int64_t sign, const Stream& stream);
+  void set_subjects(Stream& stream, Bytes subjects);
 
   // streams_jobs.cc
   bool index_last_job(const Stream& stream, std::uint64_t id);
@@ -191,6 +215,7 @@ class Streams {
 
   // streams_index.cc
   Answer declare_index(const Request& request, Index index, Nanos now);
+  void remove_gateway_groups(Map::Iterator at, Nanos now);
   Answer execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now);
   Answer backfill(Stream& stream, const Request& request, Nanos now);
   void complete_index(Stream& stream, Nanos now);
@@ -221,6 +246,7 @@ class Streams {
   std::uint64_t lost_entries_ = 0, buckets_ = 0;
   absl::btree_map<StreamId, Blob> names_;  // without pieces
   absl::btree_set<StreamId> removed_;      // streams that are gone, and still have rows
+  absl::btree_set<std::pair<std::string, StreamId>> patterns_;  // each with a space behind it
   StreamNews news_;
   bool is_registry_full_ = false;  // during a post
   std::uint32_t program_ = 0;      // during a command

@@ -8,12 +8,48 @@
 
 namespace ringroad::machine {
 
+namespace {
+
+bool belongs_to_agents(const Stream& stream, const Rules& rules) {
+  return rules.has_creators && stream.is_of_agents();
+}
+
+// Whether the stream has all limits that the declaration asks for, and enough copies.
+bool has_settings(const Stream& stream, const IndexDeclaration& asked) {
+  const IndexRules& rules = asked.rules;
+  const Keep &own = stream.keep, keep = with_settings(own, asked.keep, asked.settings);
+  return rules.entries_max == 0 && rules.subject_entries_max == 0 && !rules.keeps_for_groups &&
+         !rules.allows_rollups && !rules.drops_jobs && rules.job_age_max == Nanos{} &&
+         !rules.is_sealed && asked.first == 1 &&
+         (keep.bytes_max == kKeptBytesMax || keep.bytes_max == own.bytes_max) &&
+         (keep.age_max == Nanos{} || keep.age_max == own.age_max) &&
+         (own.copies == 0 || keep.copies <= own.copies);
+}
+
+}  // namespace
+
 // ---- the index ----
 
+void Streams::remove_gateway_groups(Map::Iterator at, Nanos now) {
+  change(at, [&](Stream& stream) {
+    set_subjects(stream, {});
+    std::vector<std::uint64_t> ids;
+    tables_.groups.for_each(stream.id, [&](auto group) {
+      if (group->second.record_key.size() > 0) ids.push_back(group->second.id);
+    });
+    for (const std::uint64_t id : ids)
+      Group(stream, tables_, news_, now, tables_.groups.with_id(id)).remove();
+    return Answer{};
+  });
+}
+
+// The gateway's stream on an agents' topic or queue only adds the index, and its own groups.
 Answer Streams::declare_index(const Request& request, Index index, Nanos now) {
   const auto declaration = item_in<IndexDeclaration>(request.value);
   if (declaration.removes) {
-    if (const auto at = map_.find(request.key); at != map_.end()) remove(at);
+    const auto at = map_.find(request.key);
+    if (at == map_.end()) return {};
+    belongs_to_agents(at->second, rules()) ? remove_gateway_groups(at, now) : remove(at);
     return {};
   }
   // A bucket begins with the registry's keys.
@@ -22,12 +58,19 @@ Answer Streams::declare_index(const Request& request, Index index, Nanos now) {
   const auto at =
       find_or_make(request.key, declaration.keep, index, is_bucket ? 1 : declaration.first);
   if (at == map_.end()) return {.status = Status::kNoRoom};
-  const Keep keep = with_settings(at->second.keep, declaration.keep, declaration.settings);
+  const bool is_new = at->second.id.value == index.value;
+  const bool is_guest = !is_new && !request.has(kShared) && belongs_to_agents(at->second, rules());
+  const Keep keep =
+      with_settings(at->second.keep, declaration.keep, is_guest ? 0 : declaration.settings);
   if (keep.is_queue != declaration.keep.is_queue || !is_valid(keep))
     return {.status = Status::kBadRequest};
+  if (is_guest && !has_settings(at->second, declaration)) return rejected(Rejection::kOtherCreator);
   change(at, [&](Stream& stream) {
     IndexState& state = stream.index;
     state.rules = declaration.rules;
+    set_subjects(stream, subjects_in(request.value));
+    if (is_guest) state.creator = Creator::kAgent;
+    if (is_new && rules().has_creators) state.creator = Creator::kGateway;
     state.clock_zero_ns = declaration.time_ns - now.count;
     if (std::exchange(state.is_on, true)) return Answer{};
     // A position beyond the end belongs to an earlier topic of that name.
@@ -154,6 +197,7 @@ Answer Streams::execute_on_index(Map::Iterator at, const Request& request, Index
     if (request.kind == Kind::kDeclareGroup) return declare_group(stream, request, index, now);
     if (request.kind == Kind::kBackfill) return backfill(stream, request, now);
     if (!stream.is_indexed()) return rejected(Rejection::kNoIndex);
+    if (stream.index.creator == Creator::kAgent) return rejected(Rejection::kOtherCreator);
     return erase_entries(stream, request, now);
   });
 }
@@ -197,13 +241,20 @@ Answer Streams::declare_group(Stream& stream, const Request& request, Index inde
   }
   if ((is_new || !request.has(kIfAbsent)) && !may_declare(stream, known, declaration))
     return rejected(Rejection::kGroupsFull);
+  std::uint64_t missed = 0;
   if (is_new) {
+    bool has_position = declaration.start > 1;
     // A named follower that becomes a group keeps its position.
     if (const auto old = stream.followers.find(request.end);
         declaration.rules.is_follower && old != stream.followers.end()) {
       declaration.start = old->second;
+      has_position = true;
     }
-    tables_.groups.add({stream.id, Blob(request.end)}, {.id = index.value});
+    if (rules().reports_gaps && declaration.rules.is_follower) {
+      missed = take_gap(request.key, request.end) +
+               (has_position ? stream.first - std::min(declaration.start, stream.first) : 0);
+    }
+    tables_.groups.add({stream.id, Blob(request.end)}, {.id = index.value, .missed = missed});
   }
   Group group(stream, tables_, news_, now,
               tables_.groups.map().find(std::pair{stream.id, request.end}));
@@ -231,6 +282,8 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Index index,
     if (request.kind == Kind::kDeliver) {
       answer.more = record.is_contended;  // another reader waits for its turn
       answer.count = group.deliver(request.value);
+      if (answer.count > 0)
+        group.on_gap_reported(request.position.value, item_in<OfferItem>(request.value).position);
       answer.value = group.view().describe(now).remaining;
     } else {
       // A full batch normally fits. After `more`, the replica proposes the rest.

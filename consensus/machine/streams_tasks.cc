@@ -30,6 +30,14 @@ Answer Streams::erase_entries(Stream& stream, const Request& request, Nanos now)
   const std::uint64_t count =
       std::exchange(task.count, 0) +
       Entries(stream, tables_, news_, now).remove_passing(request.value, scan);
+  if (count > 0 && request.has(kFromFiles)) {
+    const PositionRange range{request.position.value, scan.end - 1};
+    IndexState& index = stream.index;
+    if (index.erased_first == 0 || range.first < index.erased_first)
+      index.erased_first = range.first;
+    index.erased_last = std::max(index.erased_last, range.last);
+    news_.erased.push_back({stream.id, range});
+  }
   if (scan.is_done() && continues) tables_.tasks.remove(key);
   if (!scan.is_done() && (continues || may_begin)) {
     // Or each further entry would have to be matched with every group.

@@ -47,6 +47,7 @@ class Asker {
     if (key.starts_with(kGatewayKeys))
       return may_use_for_gateway(Right::kPublish, key.substr(kGatewayKeys.size()));
     if (is_under(kAgentNames)) return permit_.may_be(key);
+    if (is_under(kPublisherKeys)) return !key.empty() && permit_.may_be(key);
     if (is_under(kAgentServices) || is_under(kAgentLeaders)) return may(Right::kServe, key);
     if (is_under(kAgentPatterns) || is_under(kFollowerMarks)) return may(Right::kFollow, key);
     return !key.starts_with(kAgentKeys) && !key.starts_with(kOwnerKeys);
@@ -82,7 +83,10 @@ class Asker {
     bool is_allowed = true;
     if (kind == "d/" || kind == machine::kStagedPrefix) return true;
     machine::for_each_post(request.kind, request.value, [&](const machine::PostItem& item) {
-      return is_allowed = may_sign(item.payload);
+      // It may go into a work queue that has the topic as a subject.
+      const bool is_job = kind == "t/" && item.terms && machine::job_id_of(item.payload) != 0;
+      return is_allowed = may_sign(item.payload) &&
+                          (!is_job || may(Right::kCall, text_in(request.key).substr(2)));
     });
     return is_allowed;
   }
@@ -178,6 +182,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
       if (request.has(machine::kOfRange)) {
         return !reaches(request, kAgentKeys) && !reaches(request, kAgentLeaders) &&
                !reaches(request, kOwnerKeys) && !reaches(request, kFollowerMarks) &&
+               !reaches(request, kPublisherKeys) &&
                (!reaches(request, kGatewayKeys) || asker.may_use_for_gateway(Right::kPublish, ""));
       }
       return asker.may_write(text_in(request.key)) || asker.may_withdraw(text_in(request.key));

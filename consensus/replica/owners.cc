@@ -13,7 +13,7 @@ using machine::Kind;
 // Either a follower, or a group that is not the gateway's.
 bool has_follower(const machine::State& state, machine::Bytes stream_name, machine::Bytes name) {
   const machine::Stream* const stream = state.streams.find(stream_name);
-  if (stream == nullptr) return false;
+  if (stream == nullptr) return state.streams.find_gap(stream_name, name) != nullptr;
   const machine::GroupRecord* const group = state.streams.tables().groups.named(stream->id, name);
   return stream->followers.contains(name) || (group != nullptr && group->record_key.size() == 0);
 }
@@ -54,7 +54,8 @@ Ownership check_owner(const machine::State& state, const Actor& actor,
     return owner == nullptr && request.kind != Kind::kRemoveStream ? kUnowned : by_owner;
   }
   const bool creates = request.kind == Kind::kDeclareGroup || request.has(machine::kIfAbsent);
-  if (!creates || state.streams.find(request.key) == nullptr) return kAbsent;
+  const bool subscribes = request.kind == Kind::kSeek && request.has(machine::kOfRange);
+  if (!creates || (!subscribes && state.streams.find(request.key) == nullptr)) return kAbsent;
   return owner == nullptr || is_own ? kUnowned : kClaimed;
 }
 

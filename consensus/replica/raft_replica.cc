@@ -74,8 +74,16 @@ void RaftReplica::on_message(NodeId from, std::span<const std::byte> bytes) {
   step(message);
 }
 
-// A full log drops new entries of other nodes, as if they were lost. They are sent again.
+// A full log drops new entries of other nodes, as if they were lost. They are sent again. A member
+// without its files must not count towards a write's majority, so it takes only committed writes.
 bool RaftReplica::is_refused(const raft::Message& message) const {
+  const auto is_open_write = [&](const raft::Entry& entry) {
+    const auto bytes = entry.payload();
+    return entry.type == raft::EntryType::kNormal && bytes.size() >= kEnvelopeBytes + 2 &&
+           needs_log_files(static_cast<machine::Kind>(bytes[kEnvelopeBytes + 1])) &&
+           (message.type == raft::MessageType::kPropose || entry.index > message.commit);
+  };
+  if (has_lost_files() && std::ranges::any_of(message.entries, is_open_write)) return true;
   if (message.entries.empty() || !(is_log_full() || is_log_at_bound())) return false;
   return message.type == raft::MessageType::kPropose ||
          message.entries.back().index > raft_->log().last_index();

@@ -101,7 +101,7 @@ std::uint32_t Replica::take_stored(Nanos now) {
 
 raft::Reluctance Replica::reluctance() const {
   if (is_leaving_) return raft::Reluctance::kLeaving;
-  if (wants_room()) return raft::Reluctance::kFullDisk;
+  if (wants_room() || has_lost_files()) return raft::Reluctance::kFullDisk;
   if (is_drained_) return raft::Reluctance::kDrained;
   return vitals_.is_disk_slow() ? raft::Reluctance::kSlowDisk : raft::Reluctance::kNone;
 }

@@ -230,6 +230,7 @@ class Replica {
   // Commands that add data wait meanwhile.
   virtual bool is_log_nearly_full() const { return false; }
   virtual bool keeps_streams() const { return false; }
+  bool has_lost_files() const { return channel_.lost_files() != LostFiles::kNone; }
   // Requests for streams wait meanwhile. A leader raises the level at once (raft_levels.cc).
   bool awaits_level() const {
     return keeps_streams() && machine_->level() < machine::kLevelPrevious;
@@ -448,6 +449,7 @@ class Replica {
   std::vector<std::byte> reason_;  // an answer with one, or with entries of a stream
   std::uint64_t last_context_ = 0;
   Nanos next_idle_readings_at_;
+  std::uint32_t idle_periods_ = 0;
   std::vector<std::byte> answer_buffer_;
   std::vector<raft::Entry> proposal_;
 

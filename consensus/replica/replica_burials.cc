@@ -22,7 +22,8 @@ bool may_bury(const machine::Streams& streams, const machine::Blob& queue) {
   if (queue.size() <= 2) return false;
   const machine::Stream* const letters =
       streams.find(bytes_in(std::string("d").append(text_in(queue.bytes()).substr(1))));
-  return letters == nullptr || letters->keep.when_full == machine::WhenFull::kDropOldest ||
+  return letters == nullptr ||
+         letters->when_full(streams.rules()) == machine::WhenFull::kDropOldest ||
          letters->spans.empty() ||
          letters->bytes + stream::mean_item_bytes(*streams.find(queue.bytes())) <=
              letters->keep.bytes_max;

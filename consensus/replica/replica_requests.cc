@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "absl/strings/str_cat.h"
+#include "consensus/replica/previous_level.h"
 #include "consensus/replica/replica.h"
 #include "dataplane/base/check.h"
 
@@ -19,6 +21,9 @@ constexpr Nanos kExpireInterval = milliseconds(5);
 // A reading of all keys that nobody continues for this time ends, at the latest after twice as
 // long.
 constexpr Nanos kReadingPatience = seconds(20);
+// A listing ends after so many of these periods without a page.
+constexpr std::uint32_t kListingPeriods = 6;
+constexpr auto kRefusesAtOnce = static_cast<std::uint64_t>(machine::WhenFull::kRefuse);
 // A replica uses only the first outcomes.
 static_assert(ConsensusCounts::kOutcomes == static_cast<int>(RegistryOutcome::kTooLarge) + 1);
 
@@ -49,6 +54,12 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
     tell(RegistryOutcome::kStopped, {});
     return true;
   }
+  if (const auto older = for_previous_level(machine_->state(), decoded);
+      !older.empty() && !std::ranges::equal(older, request.bytes)) {
+    ClientRequest rewritten = request;
+    rewritten.bytes = older;
+    return submit(rewritten, now);
+  }
   if (!abandoned_.empty() && resume(request, decoded)) return true;
   if (is_refused_for_room(request, decoded)) return true;
   if (!has_slot_for(request, decoded)) return false;
@@ -70,6 +81,11 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
       const bool by_lease = request.consistency == Consistency::kLease;
       to_read(by_lease ? raft::ReadMode::kLease : raft::ReadMode::kSafe).push_back(*slot);
     }
+  } else if (has_lost_files() && needs_log_files(decoded.kind)) {
+    refuse(*slot, {.status = machine::Status::kNoRoom, .value = kRefusesAtOnce},
+           absl::StrCat("node ", self().value,
+                        " has lost files of its log, so it takes no writes; fix: run ringroad "
+                        "cluster backup FILE now, then ringroad cluster status"));
   } else {
     hold(waiting, decoded);
     if (decoded.version == machine::kLevelFirst) {
@@ -177,6 +193,9 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
   if (request == nullptr || machine::is_query(request->kind)) {
     return end_unasked_session(bytes, result);
   }
+  // The files were gone when the entry was flushed. The other members may have it.
+  if (has_lost_files() && needs_log_files(request->kind))
+    return answer(envelope->slot, RegistryOutcome::kTimedOut, {});
   latest_commit_ = {request->proposed_at, now_};
   if (request->is_admitted) size_windows(*request);
   if (request->kind <= machine::Kind::kCompareAndSwap && request->share == Share::kPrograms) {
@@ -349,6 +368,7 @@ std::uint32_t Replica::update_readings() {
       (durable::planted(durable::Bug::kReadingEndsBesideWrites) && requests_.size() > 0)) {
     next_idle_readings_at_ = now_ + kReadingPatience;
     machine_->end_idle_readings();
+    if (++idle_periods_ % kListingPeriods == 0) machine_->end_idle_listings();
   }
   return static_cast<std::uint32_t>(machine_->tidy());
 }

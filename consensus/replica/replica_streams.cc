@@ -164,7 +164,10 @@ void Replica::answer_with_entries(RequestSlot slot, const stream::Read& read) {
                                .revision = machine_->revision(),
                                .value = read.stream.value};
   reason_.resize(machine::kAnswerHeaderBytes);
-  machine::AnswerWriter(reason_).finish(Kind::kReadStream, result, {read.first + read.count});
+  const std::uint32_t missed =
+      machine_->state().streams.missed_in_removed(requests_.at(slot).decoded());
+  machine::AnswerWriter(reason_).finish(Kind::kReadStream, result,
+                                        {read.first + read.count, missed});
   reason_.insert(reason_.end(), read.items.begin(), read.items.end());
   answer(slot, RegistryOutcome::kDone, result, reason_);
 }
@@ -195,7 +198,10 @@ void Replica::submit_of_streams(RequestSlot slot, const machine::Request& reques
   if (awaits_level()) return awaiting_level_.push_back(slot);
   if (keeps_streams()) return queue_of_streams(slot, request);
   refuse(slot, {.status = machine::Status::kUnsupported},
-         "the Byzantine mode keeps no streams; fix: a cluster with /consensus/mode \"raft\"");
+         request.kind == Kind::kPutWhile
+             ? "the Byzantine mode has no write that depends on a term; fix: store the term's "
+               "number in the value, and write with a compare and swap"
+             : "the Byzantine mode keeps no streams; fix: a cluster with /consensus/mode \"raft\"");
 }
 
 // A member that is behind may not know all members. Under load each is a little behind.

@@ -116,6 +116,13 @@ inline bool is_renewal(machine::Kind kind) {
   return kind == machine::Kind::kKeepLease || kind == machine::Kind::kKeepSession;
 }
 
+// Whether a member without its log files must not acknowledge the command. Sessions, the life of
+// leases and the cluster's own entries go on, since reads and backups need a working cluster.
+inline bool needs_log_files(machine::Kind kind) {
+  using enum machine::Kind;
+  return !is_renewal(kind) && !machine::is_internal(kind) && kind != kOpenSession &&
+         kind != kCloseSession && kind != kHoldLeases && kind != kGrantLease;
+}
 // Entries, or many results of jobs.
 inline bool is_stream_write(const machine::Request& request) {
   const bool settles =

@@ -38,7 +38,8 @@ bool is_of_agent(const machine::Request& request, Share share) {
   if (request.kind == Kind::kGrantLease) return share == Share::kAgents;
   const std::string_view key = text_in(request.key);
   return request.lease != machine::kNoLease && request.value.size() <= kAgentValueBytesMax &&
-         (key.starts_with(kAgentKeys) || key.starts_with(kAgentLeaders));
+         (key.starts_with(kAgentKeys) || key.starts_with(kAgentLeaders) ||
+          key.starts_with(kPublisherKeys));
 }
 
 bool has_much_room(const machine::State& state) {
@@ -231,6 +232,10 @@ std::string describe_group_limits() {
 
 std::string describe_full(const machine::Streams& streams, const machine::Request& request) {
   const machine::Stream* const stream = streams.find(request.key);
+  if (stream == nullptr && streams.map().size() < machine::kStreamsMax) {
+    return absl::StrCat("more than ", machine::kStreamFollowersMax,
+                        " named followers wait for it; fix: remove some of them");
+  }
   if (stream == nullptr) {
     return absl::StrCat("the cluster has ", streams.map().size(), " streams of at most ",
                         machine::kStreamsMax, "; fix: remove some of them");
@@ -253,6 +258,8 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
                         stream->held.contains(stream->first) ? "is in work" : "no worker has",
                         "; fix: more workers, or a higher limit");
   }
+  if (stream->is_dead_letters)
+    return absl::StrCat(kept, "; fix: resubmit or delete some of them, or raise their limit");
   const auto slowest = stream->slowest();
   if (slowest == stream->followers.end()) {
     return absl::StrCat(kept, ", and has no named follower that would read them",
@@ -261,7 +268,9 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
   const machine::Bytes name = slowest->first.bytes();
   return absl::StrCat(kept, ", and follower ", std::string(text_in(name)),
                       " has yet to read position ", slowest->second, " of ", stream->last,
-                      "; fix: let it read, or remove it");
+                      "; fix: let it read, remove it (ringroad topic remove ",
+                      std::string(text_in(request.key).substr(2)), " --follower ",
+                      std::string(text_in(name)), "), or raise the limit");
 }
 
 }  // namespace ringroad::consensus

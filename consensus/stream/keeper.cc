@@ -78,7 +78,10 @@ void Keeper::Work::run(FileSystem& files) {
   }
   for (Comparison::Task& task : digests)
     task.result = store->digest(task.stream, task.first, task.last);
+  for (const Erasure& one : std::exchange(erasures, {}))
+    store->erase(one.stream, one.range, one.first);
   compacts = compacts && store->compact_next();
+  has_erasures = store->has_erasures();
   damaged_files = store->damages_found() - damages;
   if (flush == Flush::kBegin) store->begin_flush();
   is_flushed = flush != Flush::kNone && is_written && store->flush_some();
@@ -115,6 +118,9 @@ void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
   for (const auto& [name, stream] : streams.map()) {
     retained_->streams.push_back(stream.id);
     if (stream.first > 1) drops_[stream.id] = stream.first;
+    // This member may have been away, or have stopped before it rewrote the file.
+    if (stream.index.erased_first != 0)
+      erased_.push_back({stream.id, {stream.index.erased_first, stream.index.erased_last}});
     if (stream.keep.copies != 0) distrusted_.push_back(stream.id);  // the number may be new
   }
   deleted_from_ = machine::EntryKey{};
@@ -137,6 +143,8 @@ void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
     applied_bytes_ += one.payload.size();
   }
   for (const auto& one : news.deleted) note_deleted(one.stream, one.range);
+  erased_.insert(erased_.end(), news.erased.begin(), news.erased.end());
+  if (!news.erased.empty()) tidy_at_ = {};
   // A bucket that is made from keys skips positions, which the store should know at once.
   if (news.appended.size() > 1 && news.appended.front().owned.size() > 0) tidy_at_ = {};
   for (const auto& one : news.changed) {
@@ -303,6 +311,15 @@ bool Keeper::hand_over_deletions(const machine::Streams& streams) {
   return deleted_from_ || deleted_.map().size() > 0 || !drops_.empty();
 }
 
+// Follows the deletions, which the store has to know first.
+void Keeper::hand_over_erasures(const machine::Streams& streams) {
+  for (const auto& [id, range] : std::exchange(erased_, {})) {
+    if (const auto stream = streams.find(id); stream != streams.map().end())
+      errand_.erasures.push_back({id, range, stream->second.first});
+  }
+  errand_.compacts |= errand_.has_erasures || !errand_.erasures.empty();
+}
+
 raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos now) {
   remote_.on_time(now);
   server_.send_replies(now);
@@ -337,6 +354,7 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
   if (is_tidying_) {
     errand_.retained.swap(retained_);
     is_tidying_ = hand_over_deletions(streams);
+    if (!is_tidying_) hand_over_erasures(streams);
     // A file that is rewritten too early would be rewritten again.
     if (errand_.deleted.map().size() > 0) {
       errand_.compacts |= !is_tidying_;

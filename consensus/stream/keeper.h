@@ -135,6 +135,12 @@ class Keeper {
     Appends appends;
     absl::btree_map<StreamId, std::uint64_t> drops;  // afterwards: those that are left
     machine::DeletedRanges deleted;
+    struct Erasure {
+      StreamId stream;
+      machine::PositionRange range;
+      std::uint64_t first = 0;  // of the stream
+    };
+    std::vector<Erasure> erasures;
     bool compacts = false;  // afterwards: it has more to compact
     Placement::Ends sheds;
     std::optional<Retained> retained;
@@ -147,13 +153,14 @@ class Keeper {
     // What it came to.
     std::uint64_t bytes_checked = 0, bytes_scrubbed = 0;  // the second is 0 at the end of a round
     std::uint64_t damaged_files = 0;
-    bool is_written = false, is_flushed = false;
+    bool is_written = false, is_flushed = false, has_erasures = false;
     std::uint64_t free_bytes = 0;
   };
 
   bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
   bool holds_files(Nanos now) const { return now < holds_until_ && !lacks_room(); }
   bool hand_over_deletions(const machine::Streams& streams);
+  void hand_over_erasures(const machine::Streams& streams);
   void check_deletions(const machine::Streams& streams) const;
   void place_anew();
   void note_deleted(StreamId stream, machine::PositionRange range);
@@ -187,6 +194,7 @@ class Keeper {
   Appends appends_;
   absl::btree_map<StreamId, std::uint64_t> drops_;
   machine::DeletedRanges deleted_;
+  std::vector<machine::StreamNews::Deleted> erased_;
   // The next of the index's deleted ranges that the store has to learn after on_index().
   std::optional<machine::EntryKey> deleted_from_;
   bool is_tidying_ = false;  // one errand did not take all deletions

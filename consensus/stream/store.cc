@@ -120,6 +120,7 @@ Store::Place Store::remove(Place place) {
                  patches_.lower_bound({key.first, key.second + place->second.entries}));
   for (auto* const set : {&to_write_, &unflushed_, &to_flush_, &to_scrub_, &to_compact_})
     set->erase(key);
+  to_erase_.erase(key);
   if (const absl::Status status = files_.remove(file_name_of(key)); !absl::IsNotFound(status)) {
     fail(status);
   }

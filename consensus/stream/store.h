@@ -41,6 +41,11 @@ class Store {
   std::size_t drop(StreamId stream, std::uint64_t first, std::size_t files_max = SIZE_MAX);
   // These entries are deleted. compact_next() frees their space.
   void forget(StreamId stream, machine::PositionRange range);
+  // compact_next() rewrites the files that have these positions, without their deleted entries and
+  // those before `first`.
+  void erase(StreamId stream, machine::PositionRange range, std::uint64_t first);
+  // Some of those files are left, perhaps because the disk is full.
+  bool has_erasures() const { return !to_erase_.empty(); }
   // Removes a few files without a needed entry, or rewrites a mostly deleted one. False: done.
   bool compact_next();
   // Removes the streams up to `last` that are not among `kept`, which ascends.
@@ -135,7 +140,8 @@ class Store {
   bool patch(Place place);
   std::uint64_t needed_entries(Place place) const;
   bool may_continue(Place place, std::uint64_t position) const;
-  void rewrite(Place place);
+  bool rewrite(Place place, std::uint64_t first_kept = 0);
+  bool erase_next();
   absl::Status write_file(const Key& key, const Segment& segment);
   // Into `buffer_`. What cannot be read is zeros, or left out at the end.
   Bytes load(Place place, std::uint32_t offset, std::size_t bytes);
@@ -152,6 +158,7 @@ class Store {
   absl::btree_map<Key, Segment> segments_;
   absl::btree_set<Key> to_write_, unflushed_, to_flush_, to_scrub_, to_compact_;
   machine::DeletedRanges deleted_;
+  absl::btree_map<Key, std::uint64_t> to_erase_;  // with the stream's first position
   absl::btree_set<Key> dirty_;  // open files that this process has written and not flushed
   // Payloads for gaps inside of files, by stream and position, until write().
   absl::btree_map<Key, std::vector<std::byte>> patches_;

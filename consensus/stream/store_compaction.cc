@@ -1,5 +1,6 @@
 // Frees the space of entries that are deleted between kept ones. A file is rewritten when at most a
-// quarter of its entries are needed. Each of the others leaves a filler of 16 bytes.
+// quarter of its entries are needed, or one of the others has to be erased. Each of those leaves a
+// filler of 16 bytes.
 #include <algorithm>
 
 #include "consensus/machine/planted.h"
@@ -15,6 +16,24 @@ void Store::forget(StreamId stream, machine::PositionRange range) {
   }
   range = deleted_.absorb(stream, range);
   deleted_.add({stream, range.last}, range.first);
+}
+
+void Store::erase(StreamId stream, machine::PositionRange range, std::uint64_t first) {
+  auto place = segments_.upper_bound({stream, range.first});
+  if (place != segments_.begin()) --place;
+  for (; place != segments_.end() && place->first <= Key{stream, range.last}; ++place) {
+    if (place->first.first == stream) to_erase_[place->first] = first;
+  }
+}
+
+// False: the file has to wait.
+bool Store::erase_next() {
+  const auto [key, first_kept] = *to_erase_.begin();
+  const Place place = place_of(key.first, key.second);
+  if (!place->second.unwritten.empty() || !rewrite(place, first_kept)) return false;
+  to_erase_.erase(key);
+  if (place->second.entries == 0 && !place->second.is_doubtful) remove(place);
+  return true;
 }
 
 // Fillers bridge a few deleted entries. Else a repair would make a file for each run of kept ones.
@@ -42,6 +61,7 @@ std::uint64_t Store::needed_entries(Place place) const {
 }
 
 bool Store::compact_next() {
+  if (has_erasures() && erase_next()) return true;
   for (const std::uint64_t scanned = bytes_scanned_, before = files();
        !to_compact_.empty() && bytes_scanned_ == scanned && before - files() < kRemovalsAtOnce;) {
     const Key key = to_compact_.extract(to_compact_.begin()).value();
@@ -60,21 +80,22 @@ bool Store::compact_next() {
   return !to_compact_.empty();
 }
 
-// The file stays as it is if it cannot be read, or the disk is full.
-void Store::rewrite(Place place) {
+// False: the file stays as it is, since it cannot be read or the disk is full.
+bool Store::rewrite(Place place, std::uint64_t first_kept) {
   const auto [stream, first] = place->first;
   const Bytes file = load(place, 0, kFileBytesMax);
   bytes_scanned_ += file.size();
-  if (has_load_failed_) return;
+  if (has_load_failed_) return false;
   std::vector<std::byte> kept;
   std::uint64_t next = first, intact = 0, copied = 0;
   for (EntryScanner scanner(place->first, file); const auto entry = scanner.next(); ++intact) {
-    if (deleted_.has(stream, entry->position)) continue;
+    if (entry->position < first_kept || deleted_.has(stream, entry->position)) continue;
     for (; next < entry->position; ++next) append_filler(stream, next, kept);
     kept.insert(kept.end(), entry->bytes.begin(), entry->bytes.end());
     ++next;
     ++copied;
   }
+  if (first_kept != 0 && copied == intact) return true;  // it was erased before
   // Invariant: each copied entry can be read from the new file.
   Segment rewritten;
   rewritten.count_all(place->first, kept);
@@ -90,6 +111,7 @@ void Store::rewrite(Place place) {
   } else {
     fail(status);
   }
+  return status.ok();
 }
 
 }  // namespace ringroad::stream

@@ -67,7 +67,7 @@ std::string describe_lag(const ConsensusTrouble& trouble);
 // "its log directory was deleted, moved or replaced", without the node's name and the fix.
 std::string describe(LostFiles lost);
 inline constexpr char kLostFilesFix[] =
-    "stop the writers and run ringroad cluster backup FILE now, before any restart. Then move the "
+    "run ringroad cluster backup FILE now, before any restart. Then move the "
     "files back, or replace this member's data; if most members have lost files, restore the "
     "backup";
 

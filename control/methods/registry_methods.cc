@@ -156,7 +156,8 @@ Result compare_and_swap(RegistryCall& call, const Json& params) {
       absl::StrCat("registry: ", quoted_key(key), " is not as expected, ", state));
 }
 
-Json range_json(machine::AnswerReader items) {
+// Also returns the number of keys.
+std::pair<Json, std::uint32_t> range_json(machine::AnswerReader items) {
   Json answer = {{"schema_version", 1},
                  {kRegistryRevision, items.answer().revision.value},
                  {"keys", Json::array()}};
@@ -171,20 +172,36 @@ Json range_json(machine::AnswerReader items) {
   }
   answer["more"] = taken > 0 && (items.answer().more || taken < items.answer().count);
   if (answer["more"] == true) answer["next"] = {{"hex", hex_of(next_key(std::string(last)))}};
-  return answer;
+  return {std::move(answer), static_cast<std::uint32_t>(taken)};
 }
 
 Result range(RegistryCall& call, const Json& params) {
   const std::string prefix = string_in(params, "prefix");
   const std::string from = params.value("from", prefix), end = end_of_prefix(prefix);
-  const RegistryQuestion question{.request = {.kind = Kind::kRange,
-                                              .key = bytes_in(from),
-                                              .end = bytes_in(end),
-                                              .limit = params.value("limit", kItemsMax)},
-                                  .consistency = consistency_in(params)};
-  const RegistryReply reply = co_await call.ask(question);
-  if (!reply.ok()) co_return error_of(reply);
-  co_return range_json(reply.reader());
+  RegistryQuestion question{
+      .request = {.kind = Kind::kRange,
+                  .key = bytes_in(from),
+                  .end = bytes_in(end),
+                  .revision = machine::Revision{params.value("revision", std::uint64_t{0})},
+                  .limit = params.value("limit", kItemsMax)},
+      .consistency = consistency_in(params)};
+  if (params.contains("revision")) {
+    question.request.flags = machine::kAtRevision;
+    question.consistency = DIST_REGISTRY_STALE;
+  }
+  for (;;) {
+    const RegistryReply reply = co_await call.ask(question);
+    if (reply.error == DIST_REGISTRY_COMPACTED) {
+      co_return RpcError::conflict(
+          "registry: the node no longer has this listing's revision: it was restarted, or the "
+          "listing has rested for over two minutes; fix: begin it again");
+    }
+    if (!reply.ok()) co_return error_of(reply);
+    auto page = range_json(reply.reader());
+    // The node keeps the revision only if it knows that there is a further page.
+    if (page.first["more"] == reply.answer().more) co_return std::move(page.first);
+    question.request.limit = page.second;
+  }
 }
 
 // As parameters are: a text, or two digits a byte.

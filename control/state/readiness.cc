@@ -69,6 +69,7 @@ std::string unready_reason(const NodeModel& state, std::span<const PeerConfig> r
   }
   const ConsensusCounts& consensus = state.report().consensus;
   if (consensus.is_here && consensus.is_stopped) return "its consensus has stopped";
+  if (consensus.lost_files != LostFiles::kNone) return describe(consensus.lost_files);
   if (consensus.leader != kNoNode && consensus.members != 0 &&
       !has_node(consensus.members, state.table().self())) {
     return "it is no member of consensus";
@@ -86,7 +87,6 @@ std::vector<std::string> warnings(const NodeModel& state) {
   std::vector<std::string> texts;
   if (!state.is_live()) return texts;
   const ConsensusCounts& consensus = state.report().consensus;
-  if (consensus.lost_files != LostFiles::kNone) texts.push_back(describe(consensus.lost_files));
   for (const TroubleText& told : describe(state.trouble(), consensus.byzantine.is_on)) {
     if (told.problem != kProblemBehind) texts.push_back(told.text);
   }

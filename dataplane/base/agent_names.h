@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 namespace ringroad {
@@ -14,7 +15,10 @@ inline constexpr std::string_view kAgentNames = "ringroad/agents/name/";
 inline constexpr std::string_view kAgentServices = "ringroad/agents/serves/";
 inline constexpr std::string_view kAgentPatterns = "ringroad/agents/follows/";
 inline constexpr std::string_view kAgentLeaders = "ringroad/leaders/";
-// Followed by "PATTERN NAME": the newest topic that this named follower has seen at a start.
+// See consensus/agent/route_lease.h.
+inline constexpr std::string_view kPublisherKeys = "ringroad/publishers/";
+// Followed by "PATTERN NAME". At level 7 it stands for a named follower's subscription, and has the
+// id of the newest stream that the follower has seen.
 inline constexpr std::string_view kFollowerMarks = "ringroad/followers/";
 // Of an agent that has asked for no name.
 inline constexpr std::string_view kRandomNamePrefix = "agent-";
@@ -35,6 +39,13 @@ constexpr std::string_view take_part(std::string_view& name) {
   return part;
 }
 
+// Takes the first pattern off a list with spaces between them.
+constexpr std::string_view take_pattern(std::string_view& patterns) {
+  const std::string_view pattern = patterns.substr(0, patterns.find(' '));
+  patterns.remove_prefix(std::min(patterns.size(), pattern.size() + 1));
+  return pattern;
+}
+
 // `name` may be a pattern, too. Then all names that match it must match `pattern`.
 constexpr bool matches(std::string_view pattern, std::string_view name) {
   while (!pattern.empty() && !name.empty()) {
@@ -44,6 +55,30 @@ constexpr bool matches(std::string_view pattern, std::string_view name) {
     if (part != wanted && (wanted != "*" || part == ">")) return false;
   }
   return pattern.empty() && name.empty();
+}
+
+constexpr bool is_literal_name(std::string_view pattern) {
+  return pattern.find_first_of("*>") == std::string_view::npos;
+}
+
+// Finds the patterns that match a name, among sorted keys of the form "PREFIXPATTERN REST". Such
+// keys are a tree of parts. `key` holds the prefix, and `has_prefix` tells whether any key begins
+// with a text. `visit` gets each candidate "PREFIXPATTERN ".
+template <typename HasPrefix, typename Visit>
+void for_each_pattern_of(std::string_view name, std::string& key, const HasPrefix& has_prefix,
+                         const Visit& visit) {
+  if (!has_prefix(std::string_view(key))) return;
+  const std::size_t size = key.size();
+  const std::string_view part = take_part(name);
+  for (const std::string_view choice : {std::string_view(">"), std::string_view("*"), part}) {
+    key.append(choice);
+    if (choice == ">" || name.empty()) {
+      visit(std::string_view(key += ' '));
+    } else {
+      for_each_pattern_of(name, key += '.', has_prefix, visit);
+    }
+    key.resize(size);
+  }
 }
 
 }  // namespace ringroad

@@ -238,18 +238,25 @@ typedef enum {
 } dist_agent_stream_t;
 
 typedef enum {
-  DIST_AGENT_FULL_DEFAULT = 0, /* topics drop; queues and inboxes wait */
-  DIST_AGENT_DROP_OLDEST = 1,  /* not for queues and inboxes */
-  DIST_AGENT_WAIT = 2,         /* for acknowledgements, or for all named followers */
-  DIST_AGENT_REFUSE = 3        /* as WAIT, but DIST_AGENT_FULL comes at once */
+  /* Topics keep unread events, queues and inboxes wait, and dead letters refuse. */
+  DIST_AGENT_FULL_DEFAULT = 0,
+  DIST_AGENT_DROP_OLDEST = 1, /* only for topics */
+  DIST_AGENT_WAIT = 2,        /* for acknowledgements, or for all named followers */
+  DIST_AGENT_REFUSE = 3,      /* as WAIT, but DIST_AGENT_FULL comes at once */
+  /* Only for topics. Drops the oldest events that no named follower or group still needs, and else
+   * waits. Unlike with WAIT, an age also drops unread events. */
+  DIST_AGENT_KEEP_UNREAD = 4
 } dist_agent_full_t;
+
+#define DIST_AGENT_NO_SIZE (UINT64_C(1) << 60) /* as `bytes_max`: no limit */
 
 #define DIST_AGENT_NO_AGE UINT64_MAX     /* as `age_max_ms`: takes an age away */
 #define DIST_AGENT_ALL_COPIES UINT32_MAX /* as `copies`: all members again */
 
 /* 0 leaves a setting as it is; a new stream gets the default. */
 typedef struct {
-  uint64_t bytes_max;  /* default 1 GiB. Each entry counts 32 more, and its sender's name */
+  /* Default: none for topics, else 1 GiB. Each entry counts 32 more, and its sender's name. */
+  uint64_t bytes_max;
   uint64_t age_max_ms; /* of topics; default: none */
   dist_agent_full_t when_full;
   uint32_t attempts_max; /* of a job; default 5, at most 1,000 */
@@ -262,7 +269,8 @@ typedef struct {
 DIST_NET_API dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t kind,
                                                    const char* name, const dist_agent_keep_t* keep,
                                                    int64_t timeout_ms);
-/* Removes a stream with all that it keeps. With `follower`, only that follower's position. */
+/* Removes a stream with all that it keeps. With `follower`, only that follower's position;
+ * `name` may then be the pattern that it follows. */
 DIST_NET_API dist_agent_error_t dist_agent_remove(dist_agent_t* agent, dist_agent_stream_t kind,
                                                   const char* name, const char* follower,
                                                   int64_t timeout_ms);
@@ -277,8 +285,9 @@ typedef struct {
 /* Publishes events, in order. In a kept topic they are on the disks of a majority when this
  * returns; many in one call share a round of consensus. A topic that keeps nothing sends them to
  * those who follow now. A follower that does not read misses them. In a tight loop of calls, live
- * events gather for 100 us, and in a long one for up to 1 ms. Where another agent declares the
- * topic meanwhile, events may go live for a second more: `written` tells. It may be NULL. */
+ * events gather for 100 us, and in a long one for up to 1 ms. A NATS stream with the topic
+ * among its subjects stores the events, too. After 3 s without a quorum, a live publish waits for
+ * one, and fails at its timeout: the topic may have been declared. `written` may be NULL. */
 DIST_NET_API dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
                                                    const dist_agent_bytes_t* events, size_t count,
                                                    int64_t timeout_ms,

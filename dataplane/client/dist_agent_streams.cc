@@ -5,16 +5,38 @@
 namespace ringroad::agent {
 namespace {
 
-dist_agent_error_t read_keep(const dist_agent_keep_t& asked, machine::Keep& keep) {
-  if (const auto error = check_enum(asked.when_full, DIST_AGENT_REFUSE, "when_full")) return error;
+static_assert(DIST_AGENT_NO_SIZE == machine::kKeptBytesMax);
+
+// A topic has no timeout of jobs. Its field holds the difference between two ways to be full.
+void read_when_full(dist_agent_full_t asked, dist_agent_stream_t kind, machine::Keep& keep) {
+  if (asked == DIST_AGENT_FULL_DEFAULT) return;
+  const bool keeps_unread = asked == DIST_AGENT_KEEP_UNREAD;
+  keep.when_full = keeps_unread ? machine::WhenFull::kDropOldest
+                                : static_cast<machine::WhenFull>(asked - DIST_AGENT_DROP_OLDEST);
+  if (kind == DIST_AGENT_TOPIC)
+    keep.patience = keeps_unread ? machine::kKeepsUnreadMark : machine::Keep{}.patience;
+}
+
+dist_agent_full_t when_full_of(const machine::Keep& keep) {
+  if (keep.keeps_unread()) return DIST_AGENT_KEEP_UNREAD;
+  return static_cast<dist_agent_full_t>(static_cast<int>(keep.when_full) + DIST_AGENT_DROP_OLDEST);
+}
+
+dist_agent_error_t read_keep(const dist_agent_keep_t& asked, dist_agent_stream_t kind,
+                             machine::Keep& keep) {
+  if (const auto error = check_enum(asked.when_full, DIST_AGENT_KEEP_UNREAD, "when_full"))
+    return error;
+  if (kind == DIST_AGENT_DEAD_LETTERS &&
+      (asked.when_full == DIST_AGENT_DROP_OLDEST || asked.when_full == DIST_AGENT_KEEP_UNREAD)) {
+    return invalid("dead letters stay until they are deleted; fix: give them an age instead");
+  }
   if (asked.bytes_max != 0) keep.bytes_max = std::min(asked.bytes_max, machine::kKeptBytesMax);
   keep.age_max = kept_time(asked.age_max_ms);
   if (asked.age_max_ms == DIST_AGENT_NO_AGE) keep.age_max = {};
-  if (asked.when_full != DIST_AGENT_FULL_DEFAULT) {
-    keep.when_full = static_cast<machine::WhenFull>(asked.when_full - DIST_AGENT_DROP_OLDEST);
-  }
+  read_when_full(asked.when_full, kind, keep);
   if (asked.attempts_max != 0) keep.attempts_max = asked.attempts_max;
-  if (asked.patience_ms != 0) keep.patience = JobTimeout::chosen(milliseconds(asked.patience_ms));
+  if (asked.patience_ms != 0 && kind != DIST_AGENT_TOPIC)
+    keep.patience = JobTimeout::chosen(milliseconds(asked.patience_ms));
   const std::uint32_t copies = asked.copies == DIST_AGENT_ALL_COPIES ? 0 : asked.copies;
   if (copies != 0 && copies != 1 && copies != 3 && copies != 5) {
     return invalid("a stream has 1, 3 or 5 copies, not " + std::to_string(asked.copies));
@@ -26,12 +48,14 @@ dist_agent_error_t read_keep(const dist_agent_keep_t& asked, machine::Keep& keep
                      : "a queue keeps each job until it is done: it has no age, and drops none");
 }
 
-std::uint32_t settings_in(const dist_agent_keep_t& asked) {
+std::uint32_t settings_in(const dist_agent_keep_t& asked, dist_agent_stream_t kind) {
+  const bool sets_patience = kind == DIST_AGENT_TOPIC ? asked.when_full != DIST_AGENT_FULL_DEFAULT
+                                                      : asked.patience_ms != 0;
   const auto bit = [](std::uint64_t value, std::uint32_t setting) { return value ? setting : 0; };
   return bit(asked.bytes_max, machine::kSetsBytes) | bit(asked.age_max_ms, machine::kSetsAge) |
          bit(asked.when_full, machine::kSetsWhenFull) | bit(asked.copies, machine::kSetsCopies) |
          bit(asked.attempts_max, machine::kSetsAttempts) |
-         bit(asked.patience_ms, machine::kSetsPatience);
+         (sets_patience ? machine::kSetsPatience : 0);
 }
 
 // It looks first, so that a declaration that changes nothing writes nothing.
@@ -76,8 +100,7 @@ dist_agent_stream_info_t info_of(const machine::StreamItem& item, const machine:
   return {.name = nullptr,
           .keep = {.bytes_max = keep.bytes_max,
                    .age_max_ms = in_ms(keep.age_max),
-                   .when_full = static_cast<dist_agent_full_t>(static_cast<int>(keep.when_full) +
-                                                               DIST_AGENT_DROP_OLDEST),
+                   .when_full = when_full_of(keep),
                    .attempts_max = keep.attempts_max,
                    .patience_ms = static_cast<std::uint32_t>(in_ms(keep.patience)),
                    .copies = keep.copies},
@@ -169,13 +192,10 @@ dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t k
     if (const auto error = check_changeable(kind, name)) return error;
     const std::string stream = stream_name(kind, name);
     machine::Keep kept = default_keep(stream);
-    if (const auto error = read_keep(keep ? *keep : dist_agent_keep_t{}, kept)) return error;
-    Buffer value;
+    if (const auto error = read_keep(keep ? *keep : dist_agent_keep_t{}, kind, kept)) return error;
     const Nanos deadline = deadline_in(timeout_ms);
-    const Reply reply = self.line().ask(declaration(stream, kept, true, value), deadline);
-    if (kind == DIST_AGENT_TOPIC) self.live_topics.erase(name);
-    if (!reply.ok()) return reply.fail(stream_words(stream));
-    const std::uint32_t settings = keep ? settings_in(*keep) : 0;
+    if (const auto error = declare(self, stream, kept, deadline)) return error;
+    const std::uint32_t settings = keep ? settings_in(*keep, kind) : 0;
     return settings == 0 ? DIST_AGENT_OK : configure(self, stream, kept, settings, deadline);
   });
 }
@@ -183,13 +203,16 @@ dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t k
 dist_agent_error_t dist_agent_remove(dist_agent_t* agent, dist_agent_stream_t kind,
                                      const char* name, const char* follower, int64_t timeout_ms) {
   return with_agent(agent_of(agent), [&](Agent& self) {
-    if (const auto error = check_changeable(kind, name)) return error;
+    const bool may_be_pattern = kind == DIST_AGENT_TOPIC && follower != nullptr;
+    if (const auto error = may_be_pattern ? check_name(name, true) : check_changeable(kind, name))
+      return error;
     if (const auto error = follower ? check_name(follower) : DIST_AGENT_OK) return error;
     const std::string stream = stream_name(kind, name);
     const Reply reply = self.line().ask({.request = {.kind = Kind::kRemoveStream,
                                                      .key = bytes_in(stream),
                                                      .end = bytes_in(follower ? follower : "")}},
                                         deadline_in(timeout_ms));
+    if (kind == DIST_AGENT_TOPIC && follower == nullptr) self.routes().forget(name);
     if (reply.ok()) return DIST_AGENT_OK;
     return reply.fail((follower ? join("follower ", follower, " of ") : "") + stream_words(stream));
   });
@@ -214,8 +237,7 @@ dist_agent_error_t dist_agent_publish_with(dist_agent_t* agent, const char* topi
     WriteOptions how;
     if (const auto error = read_options(options, count, how)) return error;
     if (how.delay != Nanos{}) return invalid("only jobs can be delayed");
-    if (how.key.empty()) return publish(self, topic, {events, count}, timeout_ms, result);
-    return publish_once(self, topic, *events, how, deadline_in(timeout_ms), result);
+    return publish(self, topic, {events, count}, timeout_ms, result, how);
   });
 }
 

@@ -9,6 +9,7 @@
 
 #include "consensus/client/consensus_questions.h"
 #include "consensus/client/registry_words.h"
+#include "dataplane/base/text_bytes.h"
 #include "dataplane/client/config_file.h"
 #include "dataplane/client/error.h"
 #include "dataplane/client/lease_keeper.h"
@@ -61,11 +62,15 @@ struct Reply {
 };
 
 Reply ask(dist_registry_t* registry, const machine::Request& request, std::uint32_t timeout_ms,
-          dist_registry_consistency_t consistency = DIST_REGISTRY_LINEARIZABLE,
-          std::uint8_t flags = 0) {
+          dist_registry_consistency_t consistency = DIST_REGISTRY_LINEARIZABLE) {
   const RegistryEnd end = registry->ask(
-      {.request = request, .consistency = static_cast<std::uint8_t>(consistency), .flags = flags},
-      timeout_ms);
+      {.request = request, .consistency = static_cast<std::uint8_t>(consistency)}, timeout_ms);
+  return {end.error, end.reader(), end.next};
+}
+
+Reply await_news(dist_registry_t* registry, const machine::Request& request,
+                 std::uint32_t timeout_ms) {
+  const RegistryEnd end = registry->await_news(request, timeout_ms);
   return {end.error, end.reader(), end.next};
 }
 
@@ -282,12 +287,24 @@ dist_registry_error_t dist_registry_range(dist_registry_t* registry, const void*
   return with_registry(registry, [&] {
     if (count == nullptr || (items == nullptr && *count > 0)) return DIST_REGISTRY_INVALID_ARGUMENT;
     const std::uint32_t most = *count;
-    Reply reply = ask(registry,
-                      {.kind = machine::Kind::kRange,
-                       .key = bytes_of(key, key_size),
-                       .end = bytes_of(end, end_size),
-                       .limit = std::max(most, 1u)},
-                      timeout_ms, consistency);
+    if ((key == nullptr && key_size > 0) || (end == nullptr && end_size > 0))
+      return DIST_REGISTRY_INVALID_ARGUMENT;
+    machine::Request request{.kind = machine::Kind::kRange,
+                             .key = bytes_of(key, key_size),
+                             .end = bytes_of(end, end_size),
+                             .limit = std::max(most, 1u)};
+    // A copy, since the arguments may point into the previous answer.
+    const std::string until(ringroad::text_in(request.end));
+    request.revision = registry->take_listing(ringroad::text_in(request.key), until);
+    if (request.revision.value != 0) {
+      request.flags = machine::kAtRevision;
+      consistency = DIST_REGISTRY_STALE;  // the node has that revision, or says that it has not
+    }
+    const std::string from(ringroad::text_in(request.key));
+    Reply reply = ask(registry, request, timeout_ms, consistency);
+    // After an error that may pass, the caller can ask for this page again.
+    if (reply.error < 0 && request.revision.value != 0 && from.ends_with('\0'))
+      registry->keep_listing({from.substr(0, from.size() - 1), until, request.revision});
     const bool is_refused =
         reply.error == DIST_REGISTRY_INVALID_ARGUMENT || reply.error == DIST_REGISTRY_TOO_LARGE;
     if (!is_refused) *count = 0;
@@ -295,6 +312,10 @@ dist_registry_error_t dist_registry_range(dist_registry_t* registry, const void*
     machine::KeyItem found;
     while (*count < most && reply.reader.take(found)) items[(*count)++] = item_of(found);
     if (more != nullptr) *more = reply.reader.answer().more;
+    if (*count > 0 && reply.reader.answer().more) {
+      registry->keep_listing(
+          {std::string(ringroad::text_in(found.key)), until, reply.reader.answer().revision});
+    }
     return DIST_REGISTRY_OK;
   });
 }
@@ -365,7 +386,7 @@ dist_registry_error_t dist_registry_watch(dist_registry_t* registry, const void*
     }
     request.revision = machine::Revision{watch->next_revision};
     request.skip = watch->next_revision == 0 ? 0 : watch->next_skip;
-    Reply reply = ask(registry, request, timeout_ms, DIST_REGISTRY_LINEARIZABLE, host::kWaits);
+    Reply reply = await_news(registry, request, timeout_ms);
     watch->next_revision = reply.next.number;
     watch->next_skip = reply.next.skip;
     if (reply.error == DIST_REGISTRY_COMPACTED) watch->compacted = reply.reader.answer().value;
@@ -434,7 +455,7 @@ dist_registry_error_t dist_registry_read_log(dist_registry_t* registry, uint64_t
     *count = 0;
     const machine::Request request{
         .kind = machine::Kind::kReadLog, .position = machine::LogPosition{position}, .limit = most};
-    Reply reply = ask(registry, request, timeout_ms, DIST_REGISTRY_LINEARIZABLE, host::kWaits);
+    Reply reply = await_news(registry, request, timeout_ms);
     if (reply.error == DIST_REGISTRY_COMPACTED && compacted != nullptr) {
       *compacted = reply.reader.answer().value;
     }

@@ -78,8 +78,7 @@ DIST_NET_API dist_net_error_t dist_registry_open(const dist_net_options_t* optio
 DIST_NET_API void dist_registry_close(dist_registry_t* registry);
 DIST_NET_API const char* dist_registry_strerror(dist_registry_error_t error);
 /* The registry's revision as of the latest answer, "no such key" included; 0 before the first one.
- * A watch from the next revision on misses nothing that this answer does not have. Of a list that
- * takes several calls, the first one counts. */
+ * A watch from the next revision on misses nothing that this answer does not have. */
 DIST_NET_API uint64_t dist_registry_revision(dist_registry_t* registry);
 /* More about the latest call or polled write that ended with DIST_REGISTRY_NO_ROOM: which limit it
  * met, how much of it is used, and by whom. Else "". */
@@ -141,7 +140,10 @@ DIST_NET_API dist_registry_error_t dist_registry_compare_and_swap(
     uint32_t timeout_ms, dist_registry_result_t* result);
 
 /* Up to `*count` items of [key, end), in order; `*count` becomes how many. `*more`: there are more,
- * from behind the last one's key on. */
+ * from behind the last one's key on. A call on this handle that begins there, with the same `end`,
+ * continues the listing: it shows the keys as they were at the first page's revision.
+ * DIST_REGISTRY_COMPACTED: the node no longer has that revision. It has restarted, the listing has
+ * rested for over two minutes, or the changes meanwhile are larger than all keys. Begin again. */
 DIST_NET_API dist_registry_error_t
 dist_registry_range(dist_registry_t* registry, const void* key, size_t key_size, const void* end,
                     size_t end_size, dist_registry_consistency_t consistency, uint32_t timeout_ms,
@@ -190,7 +192,8 @@ typedef struct {
 /* Waits for events of [key, end) (end NULL: of the key) from `watch->next_revision` on, 0 meaning
  * from now on; DIST_REGISTRY_OK with no events when the time is over. A watch from now on has begun
  * once a call has set `next_revision`, which may take 100 ms longer than `timeout_ms`. Events
- * before that are not reported.
+ * before that are not reported. If the path is too long for `timeout_ms`, a later call with the
+ * same arguments gets the answer.
  *
  * A call waits for a node that restarts or has no leader, as long as its time lasts. After any
  * error the next call goes on from `watch`: each event comes once and in order.
@@ -232,7 +235,7 @@ DIST_NET_API dist_registry_error_t dist_registry_read_log(dist_registry_t* regis
  * copy their bytes. After DIST_REGISTRY_OK, dist_registry_poll_writes() reports the write exactly
  * once. After any error nothing was started. DIST_REGISTRY_BUSY: the handle has
  * DIST_REGISTRY_WRITES_MAX writes that are not reported yet. The first write of a handle waits up
- * to 50 ms for its session.
+ * to 2 s for its session.
  *
  * Writes in flight may take effect in another order than they were started, as when the leader
  * changes. They are retried and time out only during calls on their handle, so poll well within

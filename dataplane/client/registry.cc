@@ -1,5 +1,7 @@
 #include "dataplane/client/registry.h"
 
+#include "dataplane/base/text_bytes.h"
+
 #include <algorithm>
 #include <optional>
 #include <system_error>
@@ -15,7 +17,11 @@ using namespace ringroad;
 
 namespace {
 
-constexpr Nanos kSessionWait = milliseconds(50);
+constexpr Nanos kSessionWait = seconds(2);
+// A read on the longest path takes less. Shorter waits get this time in the background, once one of
+// them has had no answer.
+constexpr Nanos kSlowWaitTime = seconds(5), kSlowPathAge = seconds(60);
+constexpr std::size_t kSlowWaitsMax = 64, kListingsMax = 64;
 constexpr std::uint32_t kWritesPerExchange = 64;
 constexpr Nanos kReconnectPause = milliseconds(20);
 
@@ -41,7 +47,7 @@ RegistryEnd dist_registry::ask(const RegistryQuestion& question, std::uint32_t t
   client_.ask(question, 0, monotonic_now() + milliseconds(timeout_ms));
   std::optional<RegistryEnd> end;
   const client::TakeEnd take = [&](const RegistryEnd& ended) {
-    if (ended.tag != 0) return on_write_ended(ended);
+    if (ended.tag != 0) return on_other_ended(ended);
     body_.assign(ended.body.begin(), ended.body.end());
     end = ended;
     end->body = body_;
@@ -56,6 +62,90 @@ RegistryEnd dist_registry::ask(const RegistryQuestion& question, std::uint32_t t
     reason_ = reason_of(*end);
   }
   return *end;
+}
+
+RegistryEnd dist_registry::await_news(const machine::Request& request, std::uint32_t timeout_ms) {
+  const Nanos now = monotonic_now(), deadline = now + milliseconds(timeout_ms);
+  const bool is_short = milliseconds(timeout_ms) < kSlowWaitTime;
+  if (!is_short || now >= is_slow_until_) {
+    const RegistryEnd end = ask({.request = request, .flags = host::kWaits}, timeout_ms);
+    if (end.error != DIST_REGISTRY_TIMED_OUT || !is_short || timeout_ms == 0) return end;
+    is_slow_until_ = monotonic_now() + kSlowPathAge;
+    if (request.kind == machine::Kind::kWatch && end.next.number != request.revision.value)
+      return {.next = end.next};
+  }
+  return await_slow_news(request, deadline);
+}
+
+RegistryEnd dist_registry::await_slow_news(const machine::Request& request, Nanos deadline) {
+  // The client refuses such a request, and it has no encoding.
+  if (request.key.size() > machine::kKeyBytesMax ||
+      (request.key.data() == nullptr && !request.key.empty()))
+    return ask({.request = request}, 0);
+  std::vector<std::byte> bytes(machine::encoded_bytes(request));
+  machine::encode(request, bytes);
+  const bool is_watch = request.kind == machine::Kind::kWatch;
+  const machine::Next from{is_watch ? request.revision.value : request.position.value,
+                           request.skip};
+  auto at = std::ranges::find(slow_waits_, bytes, &SlowWait::request);
+  if (at == slow_waits_.end()) {
+    if (slow_waits_.size() == kSlowWaitsMax) {
+      client_.forget(slow_waits_.front().tag, 1);
+      slow_waits_.pop_front();
+    }
+    at = slow_waits_.insert(at, {++last_wait_tag_, std::move(bytes)});
+    // A watch from now on learns where that is before it waits.
+    const bool waits = !is_watch || from.number != 0;
+    client_.ask({.request = request, .flags = waits ? host::kWaits : std::uint8_t{0}}, at->tag,
+                monotonic_now() + kSlowWaitTime);
+  }
+  const client::TakeEnd take = [this](const RegistryEnd& end) {
+    if (end.tag != 0) on_other_ended(end);
+  };
+  for (;;) {
+    const bool is_attached = client::exchange(context_, client_, take);
+    if (at->end) break;
+    if (monotonic_now() >= deadline)
+      return {.error = is_attached ? DIST_REGISTRY_OK : DIST_REGISTRY_DISCONNECTED, .next = from};
+    wait(is_attached, deadline);
+  }
+  RegistryEnd end = *at->end;
+  end.body = body_ = std::move(at->body);
+  slow_waits_.erase(at);
+  if (end.body.empty()) return end;
+  revision_ = end.reader().answer().revision.value;
+  if (end.error == DIST_REGISTRY_OK) end.next = end.reader().next();
+  return end;
+}
+
+void dist_registry::on_other_ended(const RegistryEnd& end) {
+  if (end.tag <= DIST_REGISTRY_WRITES_MAX) return on_write_ended(end);
+  const auto at = std::ranges::find(slow_waits_, end.tag, &SlowWait::tag);
+  if (at == slow_waits_.end()) return;
+  at->end = end;
+  at->body.assign(end.body.begin(), end.body.end());
+}
+
+// No key lies between a listing's last one and the start of its next page.
+machine::Revision dist_registry::take_listing(std::string_view key, std::string_view end) {
+  const auto at = std::ranges::find_if(listings_, [&](const Listing& one) {
+    const bool is_longest = one.last.size() == machine::kKeyBytesMax;
+    return one.end == end &&
+           (is_longest ? key > one.last : key == machine::successor(bytes_in(one.last)));
+  });
+  if (at == listings_.end()) return {};
+  const machine::Revision revision = at->revision;
+  listings_.erase(at);
+  return revision;
+}
+
+// An abandoned listing must not lend its revision to a later one that stands at the same key.
+void dist_registry::keep_listing(Listing listing) {
+  std::erase_if(listings_, [&](const Listing& one) {
+    return one.last == listing.last && one.end == listing.end;
+  });
+  if (listings_.size() == kListingsMax) listings_.pop_front();
+  listings_.push_back(std::move(listing));
 }
 
 dist_registry_error_t dist_registry::start_write(const RegistryQuestion& question,
@@ -77,8 +167,9 @@ dist_registry_error_t dist_registry::start_write(const RegistryQuestion& questio
     client::send_requests(context_, client_, now);
   } else {
     // The write leaves only once the session is open, and the program's next call may be far off.
-    drive_writes(writes_in_flight() == 1 ? now + kSessionWait : now,
-                 [this] { return client_.has_session(); });
+    drive_writes(
+        writes_in_flight() == 1 ? now + std::min(kSessionWait, milliseconds(timeout_ms)) : now,
+        [this] { return client_.has_session(); });
   }
   return DIST_REGISTRY_OK;
 }
@@ -98,7 +189,7 @@ void dist_registry::on_write_ended(const RegistryEnd& end) {
 
 void dist_registry::drive_writes(Nanos until, const std::function<bool()>& is_done) {
   const client::TakeEnd take = [this](const RegistryEnd& end) {
-    if (end.tag != 0) on_write_ended(end);
+    if (end.tag != 0) on_other_ended(end);
   };
   for (bool is_last = writes_in_flight() == 0; !is_last;) {
     is_last = monotonic_now() >= until;

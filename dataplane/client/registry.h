@@ -5,8 +5,10 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +30,20 @@ struct dist_registry final : ringroad::client::Forkable {
 
   // Blocks until the question has ended. The body is the handle's, until its next question.
   ringroad::RegistryEnd ask(const ringroad::RegistryQuestion& question, std::uint32_t timeout_ms);
+
+  // As ask(), for a query that waits for news. On a long path the answer may come after
+  // `timeout_ms`. The query then stays in flight for the next call, and this one ends without news.
+  ringroad::RegistryEnd await_news(const ringroad::machine::Request& request,
+                                   std::uint32_t timeout_ms);
+
+  // Where a listing stands whose latest page had more.
+  struct Listing {
+    std::string last, end;
+    ringroad::machine::Revision revision;
+  };
+  // The revision of the listing that this page continues, which is then forgotten. 0: none.
+  ringroad::machine::Revision take_listing(std::string_view key, std::string_view end);
+  void keep_listing(Listing listing);
 
   // As dist_registry_put_async() and dist_registry_poll_writes().
   dist_registry_error_t start_write(const ringroad::RegistryQuestion& question,
@@ -54,6 +70,10 @@ struct dist_registry final : ringroad::client::Forkable {
   }
   void wait(bool is_attached, ringroad::Nanos until = ringroad::kNever);
   void drive_writes(ringroad::Nanos until, const std::function<bool()>& is_done);
+  // Of any question but that of ask().
+  void on_other_ended(const ringroad::RegistryEnd& end);
+  ringroad::RegistryEnd await_slow_news(const ringroad::machine::Request& request,
+                                        ringroad::Nanos deadline);
   void on_write_ended(const ringroad::RegistryEnd& end);
   std::size_t writes_in_flight() const { return tokens_.size() - free_tags_.size(); }
 
@@ -67,6 +87,17 @@ struct dist_registry final : ringroad::client::Forkable {
   std::vector<std::uint64_t> free_tags_;
   std::deque<dist_registry_write_t> ended_writes_;
   std::uint32_t writes_started_ = 0;
+  // Queries of await_news() that outlast their call.
+  struct SlowWait {
+    std::uint64_t tag = 0;
+    std::vector<std::byte> request;
+    std::optional<ringroad::RegistryEnd> end = {};
+    std::vector<std::byte> body = {};
+  };
+  std::list<SlowWait> slow_waits_;
+  std::uint64_t last_wait_tag_ = DIST_REGISTRY_WRITES_MAX;
+  ringroad::Nanos is_slow_until_;
+  std::deque<Listing> listings_;
   ringroad::Nanos next_reconnect_;
   std::uint64_t revision_ = 0;
   std::string reason_;

@@ -49,8 +49,10 @@ struct ConsensusCounts {
   std::uint64_t messages_received = 0, messages_sent = 0;  // between the nodes' consensus
   // Dropped ones of these: not understood, refused by the rules, with a false sender.
   std::uint64_t undecodable = 0, refused = 0, misaddressed = 0;
-  std::uint64_t not_sent = 0;      // messages that no buffer or link took
-  std::uint64_t answers_lost = 0;  // for want of a buffer, or of a program that reads
+  std::uint64_t not_sent = 0;          // messages that no buffer or link took
+  std::uint64_t answers_lost = 0;      // for want of a buffer, or of a program that reads
+  std::uint64_t events_missed = 0;     // by the readers of this member's programs
+  std::uint64_t publishes_failed = 0;  // of NATS clients that wanted no reply
   std::uint64_t snapshot_index = 0, snapshot_bytes = 0;  // the latest
   std::uint64_t snapshots_made = 0, snapshots_installed = 0, snapshots_refused = 0;
   std::uint64_t snapshots_given_up = 0;  // for want of room on the disk

@@ -20,7 +20,12 @@ enum class RegistryVerb : std::uint8_t {
   kNames = 4,     // answered by NameRows: of programs that this node has seen
   kEvidence = 5,  // the rest is a node's id in 2 bytes; answered by its EvidenceRow, or by nothing
   kRights = 6,    // answered by the line "all", or by lines such as "call PATTERN"
+  kCount = 7,     // the rest is a Loss, and how many there were in 8 bytes
 };
+
+// What only a program can see, and its node counts in a metric.
+enum class Loss : std::uint8_t { kMissedEvents, kFailedPublishes };
+inline constexpr std::size_t kLosses = 2;
 
 // Bits of a request's flags.
 inline constexpr std::uint8_t kWaits = 1;   // for a change instead of an empty answer

@@ -129,9 +129,14 @@ std::string job_result(Desk& desk, const Arguments& given, Wait& wait) {
   const Source watcher = me.bell.attach(job_watcher(me.agent));
   me.queue(given.text("queue")).watch(id, watcher);
   std::optional<Message> result;
-  if (!wait.until(given.wait(), [&] { return (result = watcher.poll()).has_value(); })) {
-    return cat("No result of ", job, " came within ", time_text(given.wait()), ".\n",
-               me.remark_on_node(wait), "Next: job_result again, or inspect_job for its state.");
+  (void)wait.until(given.wait(), [&] { return (result = watcher.poll()).has_value(); });
+  const std::string remark = result ? "" : me.remark_on_node(wait);
+  // On a long path, the watcher may need more than a short wait for a job that has already ended.
+  if (!result && remark.empty() && !wait.is_ended())
+    result = me.queue(given.text("queue")).result(id);
+  if (!result) {
+    return cat("No result of ", job, " came within ", time_text(given.wait()), ".\n", remark,
+               "Next: job_result again, or inspect_job for its state.");
   }
   if (result->state() == DIST_AGENT_JOB_UNKNOWN) {
     throw Refusal{cat("Nothing is known of ", job,

@@ -95,9 +95,13 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
       throw Refusal{cat("You hold ", kHeldMax, " jobs.\nNext: finish_job id=", held_.front().id)};
     }
   }
+  const auto asked_at = Clock::now();
   Source source = member_.bell.attach(member_.agent.take(queue, 1, member_.terms.timeout));
+  // That was one write. On a long path, fetching a job that waits already takes about three more.
+  const auto fetched_at = Clock::now() + 4 * (Clock::now() - asked_at);
   std::optional<Message> job;
-  if (!wait.until(time_until(end), [&] { return (job = source.poll()).has_value(); })) {
+  if (!wait.until(time_until(std::max(end, fetched_at)),
+                  [&] { return (job = source.poll()).has_value(); })) {
     return no_job();
   }
   if (job->kind() == DIST_AGENT_CALL) return mailbox_.adopt(*std::move(job), wait);

@@ -8,7 +8,7 @@
 namespace ringroad::mcp {
 namespace {
 
-constexpr Duration kLookTurn{200}, kNodePatience{1'000};
+constexpr Duration kLookTurn{200}, kNodePatience{3'000};
 
 }  // namespace
 

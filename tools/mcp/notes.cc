@@ -78,9 +78,11 @@ std::vector<ListedNote> Notes::list(const std::string& prefix, const std::string
   std::vector<dist_registry_item_t> items(count_max);
   for (bool has_more = from < end; has_more && notes.size() < count_max;) {
     auto count = static_cast<std::uint32_t>(count_max - notes.size());
-    check(dist_registry_range(registry(), from.data(), from.size(), end.data(), end.size(),
-                              DIST_REGISTRY_LINEARIZABLE, timeout_ms(), items.data(), &count,
-                              &has_more));
+    const auto error = dist_registry_range(registry(), from.data(), from.size(), end.data(),
+                                           end.size(), DIST_REGISTRY_LINEARIZABLE, timeout_ms(),
+                                           items.data(), &count, &has_more);
+    if (error == DIST_REGISTRY_COMPACTED && notes.empty()) continue;  // that of an earlier call
+    check(error);
     if (count == 0) break;
     for (std::uint32_t i = 0; i < count; ++i) {
       notes.push_back({name_of(items[i]), items[i].value_size});

@@ -24,6 +24,8 @@ LEADERS = ('max by (cluster, exported_cluster) (dist_raft_has_leader * on (job, 
 # Each member tells the same streams, and one alert is enough.
 UNTAKEN = ('max by (cluster, exported_cluster, stream) (dist_stream_untaken_seconds{kind="queue"} '
            '* on (job, instance, node) group_left (cluster, exported_cluster) dist_node_info)')
+DEAD_LETTERS = ('max by (cluster, exported_cluster, stream) (%s{kind="dead_letters"}%s '
+                '* on (job, instance, node) group_left (cluster, exported_cluster) dist_node_info)')
 TABLE_USE = ('max by (cluster, exported_cluster, table) (dist_table_used%s / dist_table_limit '
              '* on (job, instance, node) group_left (cluster, exported_cluster) dist_node_info)')
 # The other two tables only pause delivery when they are full.
@@ -136,6 +138,15 @@ ALERTS = (
           "Jobs wait in a queue, and no agent takes any.",
           "ringroad queue list; ringroad agent list",
           "start an agent that serves the queue, or restart the ones that hang"),
+    Alert("RingroadDeadLetters", f"{DEAD_LETTERS % ('dist_stream_entries', '')} > 0", "5m",
+          "Jobs have failed for good, and wait as dead letters.",
+          "ringroad queue list; ringroad queue dead NAME",
+          "fix the cause, then resubmit or delete them"),
+    Alert("RingroadDeadLettersNearlyFull",
+          f"{DEAD_LETTERS % ('dist_stream_bytes', ' / dist_stream_bytes_max')} >= 0.8", "1m",
+          "Dead letters are at 80 % of their size limit. At the limit, failed jobs stay queued.",
+          "ringroad queue list; ringroad queue dead NAME",
+          "resubmit or delete them, or raise their limit", "page"),
     Alert("RingroadStreamsChecking",
           'dist_streams_state{state="checking"} == 1', "5m",
           "A member has long been checking the files of its streams.",

@@ -10,8 +10,8 @@ gateway_json_deps = [gateway_core_dep, system_dep, control_tls_dep, absl_time_de
     dependencies: [consensus_machine_dep, core_dep])]
 gateway_json_lib = static_library('ringroad_gateway_json',
   'jetstream/advisory.cc', 'jetstream/catalog.cc', 'jetstream/consumer_api.cc',
-  'jetstream/engine.cc', 'jetstream/migration.cc', 'jetstream/records.cc', 'jetstream/settings.cc',
-  'jetstream/stream_api.cc', 'server/greeting.cc',
+  'jetstream/engine.cc', 'jetstream/migration.cc', 'jetstream/records.cc', 'jetstream/routing.cc',
+  'jetstream/settings.cc', 'jetstream/stream_api.cc', 'server/greeting.cc',
   # What each message passes through.
   link_with: static_library('ringroad_gateway_messages',
     'jetstream/consumer.cc', 'jetstream/jetstream.cc', 'jetstream/publishing.cc',

@@ -67,10 +67,10 @@ class Shell:
 
 def events_are_kept_and_followed(sh: Shell) -> None:
     assert sh.out("ringroad topic declare news --size 64M --age 24h") == [
-        "news keeps up to 64.0 MB for 24 h; when full: drop"]
+        "news keeps up to 64.0 MB for 24 h; when full: keep_unread"]
     assert sh.run("ringroad topic declare news --age 0 -j").json() == {
         "schema_version": 1, "name": "news", "bytes_max": 64_000_000, "age_max_seconds": None,
-        "when_full": "drop", "copies": None}
+        "when_full": "keep_unread", "copies": None}
     assert sh.out("ringroad topic follow news --kept") == []
     assert sh.out("ringroad topic publish news --name ann -- list '' --help") == [
         "published 3 events to news, from position 1"]
@@ -235,7 +235,7 @@ def results_that_were_dropped_are_not_waited_for(sh: Shell) -> None:
 
 def the_largest_entry_passes_a_topic_of_one_copy(sh: Shell) -> None:
     assert sh.out("ringroad topic declare large --size 64M --copies 1") == [
-        "large keeps up to 64.0 MB on 1 member; when full: drop"]
+        "large keeps up to 64.0 MB on 1 member; when full: keep_unread"]
     assert sh.run("ringroad topic declare large --size 50M -j").json()["copies"] == 1
     sh.run("head -c 16M /dev/zero | tr '\\0' x > large")
     sh.run("ringroad topic publish large --timeout 60 < large")

@@ -205,7 +205,7 @@ def test_each_refusal_is_said_in_its_own_words(scene):
             handle, b"color", ctypes.c_size_t(5), consistency, 2000, item)
         assert ask(0) == 1, "there is no such key"
         assert ask(9) == BAD_REQUEST, "no such consistency"
-        assert b"does not take such a request" in library.dist_registry_strerror(BAD_REQUEST)
+        assert b"a key has 1 to 1024 bytes" in library.dist_registry_strerror(BAD_REQUEST)
         assert library.dist_consensus_change(handle, TRANSFER, 3, 2000) == NOT_VOTER
         assert library.dist_consensus_change(handle, DRAIN, 2, 2000) == BAD_REQUEST, "another's"
 

@@ -85,6 +85,13 @@ def test_members_without_their_files_say_so_and_still_make_a_backup(scene):
     assert "cluster backup" in cluster.ask(1, "node", "drain", 1, code=1).text()
     cluster.expect_unsynced({3: sync.FILES_LOST})
     assert "cluster backup" in sync.obstacle(cluster.json(3, "cluster", "status", code=5))
+    assert "lost files" in cluster.ask(3, "registry", "put", "by", "3", code=1).text()
+    cluster.ask(1, "registry", "put", "by", "1")
+    assert cluster.ask(3, "registry", "get", "by").out == ["1"]
+    # Node 3 does not count towards the majority.
+    cluster.kill(2)
+    assert cluster.ask(1, "registry", "put", "alone", "1", "--timeout", "2", code=None).code != 0
+    cluster.start(2)
     os.rename(scene.path("aside"), scene.path("log-3"))
     cluster.expect(3, IN_SYNC)
 
@@ -92,7 +99,9 @@ def test_members_without_their_files_say_so_and_still_make_a_backup(scene):
         shutil.rmtree(scene.path(f"log-{node}"))
     for segment in glob.glob(scene.path("log-3/segment-*")):
         os.remove(segment)
+    assert "lost files" in cluster.ask(1, "registry", "put", "late", "1", code=None).text()
     harness.wait(lambda: len(lost_at(1)) == 3, 60, "all members to report it")
+    cluster.expect(1, "log directory was deleted", "/readyz")
     cluster.expect(3, "a segment of its log was deleted")
     address = cluster.json(1, "node", "show", code=None)["metrics_listen"]
     harness.wait(lambda: 'problem="files_lost"} 1' in sockets.http_get(address, "/metrics"), 60,

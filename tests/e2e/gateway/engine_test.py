@@ -313,11 +313,11 @@ def test_a_push_whose_subscriber_has_just_left_uses_no_attempt(scene):
 def test_settings_without_effect_are_logged_and_limits_are_shown(scene):
     gateways = Gateways(scene)
     wire = connect(scene, gateways.ports[1])
-    make(wire, "S", {"sample_freq": "50%", "max_waiting": 10**6}, compression="s2")
+    make(wire, "S", {"mem_storage": True, "max_waiting": 10**6}, compression="s2")
     assert wire.api("CONSUMER.INFO.S.c")["config"]["max_waiting"] == 65_536
-    gateways.programs[1].wait_for("setting sample_freq")
+    gateways.programs[1].wait_for("setting mem_storage")
     assert re.findall(r"setting (\w+), which has no effect", gateways.programs[1].text()) == [
-        "compression", "sample_freq"]
+        "compression", "mem_storage"]
     refused = wire.api("STREAM.CREATE.KV_b", name="KV_b", subjects=["$KV.b.>"],
                        retention="workqueue")
     assert "work queue" in refused["error"]["description"], refused

@@ -1,5 +1,5 @@
 foreach name : ['clients', 'cluster', 'differential', 'engine', 'identity', 'migration',
-                'services', 'streams', 'wire']
+                'services', 'storing', 'streams', 'wire']
   test('gateway-' + name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],
     depends: [client, dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],

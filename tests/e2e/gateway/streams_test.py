@@ -74,18 +74,48 @@ def test_a_lost_message_hides_no_other(scene: Scene) -> None:
 
 
 def test_a_stream_changes_only_those_limits_of_its_topic_that_it_names(scene: Scene) -> None:
-    wire = connect(scene, Gateways(scene).ports[1])
+    wire = connect(scene, Gateways(scene, 3).ports[1])
     as_agent(scene, "me.declare('queue', 'old', attempts=7, copies=3)")
     for name, config in (("old", {"retention": "workqueue"}), ("new", {"retention": "workqueue"}),
                          ("all", {}), ("one", {"num_replicas": 1}), ("two", {"num_replicas": 2}),
                          ("more", {"num_replicas": 1})):
         shown = wire.api(f"STREAM.CREATE.{name}", name=name, **config)["config"]
-        change = {"num_replicas": 5} if name == "more" else {"description": "changed"}
+        change = {"num_replicas": 3} if name == "more" else {"description": "changed"}
         assert "error" not in wire.api(f"STREAM.UPDATE.{name}", **shown | change)
     assert as_agent(scene, "print(*((n, s.copies) for n, s in me.streams('topic').items())); "
                     "print(*((n, s.copies, s.attempts) for n, s in me.streams('queue').items()))"
-                    ) == ["('all', None) ('more', 5) ('one', 1) ('two', 3)",
+                    ) == ["('all', None) ('more', 3) ('one', 1) ('two', 3)",
                           "('new', None, 100) ('old', 3, 7)"]
+
+
+def test_more_replicas_than_members_are_refused(scene: Scene) -> None:
+    real = connect(scene, start_nats_server(scene))
+    wire = connect(scene, Gateways(scene).ports[1])
+    ours, theirs = (one.api("STREAM.CREATE.S", name="S", num_replicas=3) for one in (wire, real))
+    assert ours["error"] == theirs["error"], (ours, theirs)
+
+
+def test_a_stream_belongs_to_its_creator(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    show = "print(*((s.last - s.first + 1, s.age_max, s.when_full, s.copies, s.followers)" \
+           " for s in me.streams('topic').values()))"
+    as_agent(scene, "me.topic('pay', keep='30 d', when_full='wait').publish(*'abc')")
+    before = as_agent(scene, show)
+    for limit in {"max_msgs": 1}, {"max_age": 10**9}, {"retention": "interest"}:
+        refused = wire.api("STREAM.CREATE.P", name="P", subjects=["pay"], **limit)
+        assert "agents have created" in refused["error"]["description"], refused
+    make(wire, "P", subjects=["pay"], num_replicas=1)
+    assert work_off(wire, "P") == b"a"
+    assert "error" in wire.api("STREAM.PURGE.P")
+    assert wire.api("STREAM.DELETE.P")["success"]
+    assert as_agent(scene, show) == before
+    make(wire, "P", subjects=["pay"])
+    assert work_off(wire, "P") == b"a"
+
+    make(wire, "own", max_age=10**12)
+    assert as_agent(scene, "\n  try: me.topic('own', keep='1 MiB')\n"
+                    "  except ringroad.RingroadError as error: print('NATS client' in str(error))"
+                    ) == ["True"]
 
 
 def test_a_stream_begins_anew_with_its_topic(scene: Scene) -> None:
@@ -104,7 +134,7 @@ def test_a_stream_begins_anew_with_its_topic(scene: Scene) -> None:
     make(wire, "S")
     as_agent(scene, "me.publish('S', *'abc')")
     check("abc")
-    wire.api("STREAM.PURGE.S")
+    assert wire.api("STREAM.PURGE.S")["success"]
     for events in ("de", "fghi"):  # fewer than before, and more
         renew(events)
         check(events)

@@ -68,6 +68,16 @@ FAULTS = {
         ('dist_stream_untaken_seconds{node="1",instance="a:1",kind="inbox",stream="ann"}',
          "0+15x40", "0+15x40"),
         ('dist_node_info{node="2",instance="a:2",cluster="a"}', ON, ON)],
+    "RingroadDeadLetters": [
+        ('dist_stream_entries{node="1",instance="a:1",kind="dead_letters",stream="jobs"}', OFF, ON),
+        ('dist_stream_entries{node="1",instance="a:1",kind="queue",stream="jobs"}', ON, ON),
+        ('dist_node_info{node="1",instance="a:1",cluster="a"}', ON, ON)],
+    "RingroadDeadLettersNearlyFull": [
+        ('dist_stream_bytes{node="1",instance="a:1",kind="dead_letters",stream="jobs"}',
+         "79+0x40", "80+0x40"),
+        ('dist_stream_bytes_max{node="1",instance="a:1",kind="dead_letters",stream="jobs"}',
+         "100+0x40", "100+0x40"),
+        ('dist_node_info{node="1",instance="a:1",cluster="a"}', ON, ON)],
     "RingroadStreamsChecking": [
         ('dist_streams_state{node="1",state="checking"}', OFF, ON)],
     "RingroadStreamsRepairing": [

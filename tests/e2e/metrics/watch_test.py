@@ -21,6 +21,13 @@ from prometheus import installed  # noqa: E402  pylint: disable=wrong-import-pos
 from watched import CLUSTER, Watched  # noqa: E402  pylint: disable=wrong-import-position
 
 
+FAIL_A_JOB = """import contextlib, ringroad
+with ringroad.Agent("ben", 1, timeout=60) as me, contextlib.suppress(ringroad.Failed):
+    me.declare("queue", "doomed", attempts=1, timeout=60)
+    me.serve("doomed", timeout=60)(lambda job: 1 / 0)
+    me.result("doomed", me.submit("doomed", timeout=60), timeout=60)"""
+
+
 def write_at_node_3(cluster: Watched, rate: int) -> harness.Program:
     return cluster.scene.generator("consensus", "--node", cluster.configs[3], "--clients", "1",
                                    "--depth", "4", "--rate", rate, "--duration", "10m",
@@ -28,7 +35,9 @@ def write_at_node_3(cluster: Watched, rate: int) -> harness.Program:
 
 
 def leave_work_undone(cluster: Watched) -> None:
-    """A job that nobody takes, and an event that a named follower has not read."""
+    """A job that nobody takes, a dead letter, and an event that a named follower has not read."""
+    cluster.scene.offer_python_client()
+    cluster.run(*cluster.scene.python(), "-c", FAIL_A_JOB)
     cluster.ask("queue", "submit", "chores", "sweep", "--node", 1, "--timeout", 60)
     for words in (("declare", "news"), ("publish", "news", "one", "two"),
                   ("follow", "news", "--follower", "ann", "--from", "beginning", "--count", 1)):

@@ -9,7 +9,7 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
     depends: [client, fabric_exe, dataplane_exe, log_tool_exe, shrink_results_exe],
     suite: 'e2e', protocol: 'tap', timeout: 600)
   foreach name : ['team', 'streams', 'jobs', 'models', 'rights', 'control_rights', 'restarts',
-                  'handover']
+                  'handover', 'defaults']
     test('python-' + name, find_program(name + '_test.py'),
       args: ['--build', meson.project_build_root()],
       depends: [client, control_exe, fabric_exe, dataplane_exe, log_tool_exe, ringroad_exe],

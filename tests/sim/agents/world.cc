@@ -87,6 +87,8 @@ class SimulatedLine final : public Line {
       client_.on_sent(now());
       if (header.verb == host::RegistryVerb::kRights) {
         reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
+      } else if (header.verb == host::RegistryVerb::kCount) {
+        reply(header, host::RegistryOutcome::kDone, {});
       } else if (const auto number = world_.cluster.submit(
                      own_node(), {.bytes = body,
                                   .consistency = consensus::Consistency{header.consistency},

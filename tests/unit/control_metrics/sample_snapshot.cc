@@ -84,6 +84,8 @@ void fill_consensus(ConsensusCounts& counts) {
             .misaddressed = 325,
             .not_sent = 326,
             .answers_lost = 327,
+            .events_missed = 41,
+            .publishes_failed = 43,
             .snapshot_index = 328,
             .snapshot_bytes = 329,
             .snapshots_made = 330,
@@ -287,6 +289,7 @@ std::unique_ptr<MetricsSnapshot> sample_snapshot() {
   snapshot->applications.rows[0] = program(1, 300);
   add_stream(StreamKind::kTopic, "news", snapshot->streams);
   add_stream(StreamKind::kQueue, "jobs", snapshot->streams);
+  add_stream(StreamKind::kDeadLetters, "jobs", snapshot->streams);
   return snapshot;
 }
 

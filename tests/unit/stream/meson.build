@@ -1,5 +1,6 @@
-test('stream_subjects', executable('subjects_test', 'subjects_test.cc', 'bounds_test.cc',
-    override_options: hot_options, dependencies: [consensus_machine_dep, gtest_sim_dep]),
+test('stream_subjects', executable('subjects_test', 'subjects_test.cc', 'previous_level_test.cc',
+    'erasure_test.cc', 'bounds_test.cc',
+    override_options: hot_options, dependencies: [replica_cluster_dep, gtest_sim_dep]),
   suite: 'sim', protocol: 'gtest', timeout: 300)
 test('stream_histories', executable('histories_test', 'histories_test.cc',
     override_options: hot_options, dependencies: [consensus_machine_dep, gtest_dep]),

@@ -273,9 +273,12 @@ class Agent(Queues):
                 timeout: float | None = TIMEOUT) -> None:
         """Makes a stream, or changes some of its settings. What is left out stays as it is.
 
-        keep       a size, a time, or both: "1 GiB" (the default), "10 min", "1 GiB, 10 min".
-                   The time "forever" takes an age away
-        when_full  "drop" the oldest (the default of topics), "wait" (of the others), or "refuse"
+        keep       a size, a time, or both: "1 GiB", "10 min", "1 GiB, 10 min". "forever" takes an
+                   age away, and "any size" a size. By default a topic has neither, and the other
+                   kinds have 1 GiB
+        when_full  "keep_unread" (the default of topics) drops the oldest events that no named
+                   follower or group needs, and else waits. "drop" drops the oldest in any case.
+                   "wait" (the default of queues and inboxes), or "refuse"
         attempts   of a job, before it goes to the dead letters; by default 5
         patience   a job without an answer is given out again after it. Without one, the library
                    extends a running job for an hour
@@ -299,7 +302,8 @@ class Agent(Queues):
 
     def remove(self, kind: Kind, name: str, *, follower: str | None = None,
                timeout: float | None = TIMEOUT) -> None:
-        """Removes a stream with all that it keeps. With `follower`, only that one's position."""
+        """Removes a stream with all that it keeps. With `follower`, only that one's position;
+        `name` may then be the pattern that it follows."""
         self._handle.call(self._library.dist_agent_remove, choice_of(kind, "kind", KINDS),
                           name_of(name), maybe_name_of(follower), timeout_ms(timeout))
 

@@ -20,11 +20,12 @@ Data = Buffer  # or a str, which is sent as UTF-8
 Kind = typing.Literal["topic", "queue", "inbox", "dead letters"]
 _NO_AGE, _ALL_COPIES = (1 << 64) - 1, (1 << 32) - 1
 Copies = typing.Union[int, typing.Literal["all"]]
-WhenFull = typing.Literal["drop", "wait", "refuse"]
+WhenFull = typing.Literal["keep_unread", "drop", "wait", "refuse"]
 Since = typing.Union[typing.Literal["now", "beginning"], int, datetime.datetime]
 
 KINDS = ("topic", "queue", "inbox", "dead letters")  # as dist_agent_stream_t
-WHEN_FULL = (None, "drop", "wait", "refuse")  # as dist_agent_full_t
+_NO_SIZE = 1 << 60
+WHEN_FULL = (None, "drop", "wait", "refuse", "keep_unread")  # as dist_agent_full_t
 _FROM_NOW, _FROM_BEGINNING, _FROM_POSITION, _FROM_TIME = range(4)
 _BYTES = {"B": 1, "kB": 10**3, "KB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12,
           "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
@@ -145,6 +146,8 @@ def keep_of(keep: str | None, when_full: WhenFull | None, attempts: int | None,
         number, unit = (float(match[1]), match[2]) if match else (0, "")
         if part.strip() == "forever" and not limits.age_max_ms:
             limits.age_max_ms = _NO_AGE
+        elif part.strip() == "any size" and not limits.bytes_max:
+            limits.bytes_max = _NO_SIZE
         elif unit in _BYTES and not limits.bytes_max:
             limits.bytes_max = count_of(number * _BYTES[unit], "keep, in bytes,", 1 << 62)
         elif unit in _MILLISECONDS and not limits.age_max_ms:

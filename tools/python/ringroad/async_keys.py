@@ -34,9 +34,9 @@ class AsyncItems(Twin[Items]):
 
     async def __anext__(self) -> Item:
         items = self.blocking
-        if not items._page and items._more:
-            await self._waiter.call(items._refill, deadline_in(self._timeout))
-        if not items._page:
+        if items._revision is None:
+            await self._waiter.call(items._fill, deadline_in(self._timeout))
+        if not items._left:
             raise StopAsyncIteration
         return next(items)
 

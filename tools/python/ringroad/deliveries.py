@@ -16,7 +16,7 @@ from ringroad.library import VisitAgent, load
 
 _JOB = 2  # of dist_agent_kind_t
 _WHY_CHARACTERS_MAX = 500
-_LIST_TIMEOUT_MS = 250  # it may block an event loop
+_LIST_TIMEOUT_MS = 2000  # two reads on the longest path; it may block an event loop
 _log = logging.getLogger("ringroad")
 
 
@@ -31,6 +31,7 @@ class Request:
     attempt: int  # of a job, from 1 on. Above 1 it was perhaps done before
     _message: Handle = dataclasses.field(repr=False)
     last_error: str = ""  # why the job's previous attempt failed
+    missed: int = 0  # events of its topic that the group did not get, just before this one
 
     @property
     def revoked(self) -> bool:
@@ -66,7 +67,7 @@ class Delivery:
         message, data = message_at(self._pointer)
         self.request = Request(data, text_of(message.name), text_of(message.sender),
                                message.kind == _JOB, message.id, message.attempt, handle,
-                               text_of(message.last_error))
+                               text_of(message.last_error), message.missed)
 
     @property
     def is_revoked(self) -> bool:

@@ -16,7 +16,8 @@ from ringroad import helpers
 from ringroad.arguments import bytes_of, deadline_in
 from ringroad.errors import AGENT_CLOSED, Closed, RingroadError, agent_error
 from ringroad.library import RegistryWatch, load
-from ringroad.registry import PAUSE, Event, Registry, Text, after, end_of, history_lost, is_passing
+from ringroad.registry import (PAUSE, Event, Registry, Text, after, end_of, history_lost,
+                               is_passing, number_of)
 from ringroad.waiters import THREAD, Waiter, run
 from ringroad.wakeups import Flag
 
@@ -31,7 +32,7 @@ class Watch:
     def __init__(self, keys: Keys, key: Text, is_prefix: bool, revision: int) -> None:
         self.start = bytes_of(key)
         self.end = end_of(self.start) if is_prefix else after(self.start)
-        self.revision = revision  # of the next event
+        self.revision = number_of(revision, "a revision")  # of the next event
         self.is_checked = False  # that `revision` does not lie ahead of the registry
         self.error: Exception | None = None  # ends the watch
         self.unread: collections.deque[Event] = collections.deque()

@@ -15,7 +15,7 @@ import threading
 import time
 import typing
 
-from ringroad.arguments import bytes_of, node_of
+from ringroad.arguments import bytes_of, count_of, node_of
 from ringroad.attachment import Attachment, Owned
 from ringroad.errors import (FORK_ADVICE, REGISTRY_COMPACTED, REGISTRY_TIMED_OUT, HistoryLost,
                              RegistryError, RingroadError, is_node_away, last_error,
@@ -33,6 +33,7 @@ _TOO_LARGE, _NO_ROOM = 8, 9
 _PASSING = (-1, -2, -3, REGISTRY_TIMED_OUT, -7, -11, -12, -13)
 _IF_REVISION, _IF_VALUE, _IF_ABSENT = 1, 2, 4
 _PAGE = 64
+_LISTING_PAGE, _LISTING_ATTEMPTS = 1024, 3
 _WRITES_MAX = 1024
 _KEY_BYTES_MAX = 1024
 PAUSE = 0.05  # seconds, before a watch asks again that got no answer
@@ -88,6 +89,11 @@ def _sized(text: Text | None) -> tuple[bytes | None, int]:
 
 def _ms(seconds: float) -> int:
     return min(max(0, int(seconds * 1000)), 0xffffffff)
+
+
+def number_of(number: int, what: str) -> int:
+    """ctypes would cut a larger one without a word."""
+    return count_of(number, what, (1 << 64) - 1, least=0)
 
 
 def end_of(prefix: bytes) -> bytes:
@@ -146,37 +152,29 @@ class Lease:
 
 
 class Items(typing.Iterator[Item]):
-    """Keys in order. They are read by pages, as the caller goes on."""
+    """Keys in order, as they were at one revision. All are read when the first one is needed."""
 
-    def __init__(self, start: bytes,
-                 read: typing.Callable[[bytes], tuple[list[Item], bool, int]]) -> None:
-        self._start, self._read, self._more = start, read, True
-        self._page: collections.deque[Item] = collections.deque()
+    def __init__(self, read: typing.Callable[[], tuple[list[Item], int]]) -> None:
+        self._read = read
+        self._left: collections.deque[Item] = collections.deque()
         self._revision: int | None = None
 
     def __next__(self) -> Item:
-        self._refill()
-        if not self._page:
+        self._fill()
+        if not self._left:
             raise StopIteration
-        return self._page.popleft()
+        return self._left.popleft()
 
-    def _refill(self) -> None:
-        if self._page or not self._more:
-            return
-        found, self._more, revision = self._read(self._start)
-        self._page.extend(found)
-        self._start = after(found[-1].key) if found else self._start
+    def _fill(self) -> None:
         if self._revision is None:
-            self._revision = revision
+            found, self._revision = self._read()
+            self._left.extend(found)
 
     @property
     def revision(self) -> int:
-        """The registry's when the first page was read. A watch from the next one on misses nothing.
-
-        It may repeat a change that a later page shows already.
+        """The registry's at which the keys were read. A watch from the next one on misses nothing.
         """
-        if self._revision is None:
-            self._refill()
+        self._fill()
         return self._revision or 0
 
 
@@ -337,26 +335,31 @@ class Registry(Renewed):
                      _IF_VALUE if expected is not None else _IF_ABSENT)
         return not self._call(
             "dist_registry_compare_and_swap", *_sized(key),
-            RegistryCompare(condition, revision or 0, *_sized(expected)), *_sized(value),
-            lease.number if lease else 0, _ms(timeout), None,
+            RegistryCompare(condition, number_of(revision or 0, "a revision"), *_sized(expected)),
+            *_sized(value), lease.number if lease else 0, _ms(timeout), None,
             accepted=(_COMPARE_FAILED, _NOT_FOUND))
 
     def items(self, prefix: Text = b"", *, consistency: int = LINEARIZABLE,
               timeout: float = 5) -> Items:
-        """All keys with that prefix, in order."""
-        end = end_of(bytes_of(prefix))
-        return Items(bytes_of(prefix), lambda start: self._range(start, end, consistency, timeout))
+        """All keys with that prefix, in order and at one revision. `timeout` is for each page."""
+        start = bytes_of(prefix)
+        return Items(lambda: self._list(start, consistency, timeout))
 
     @_in_turn
-    def _range(self, start: bytes, end: bytes, consistency: int,
-               timeout: float) -> tuple[list[Item], bool, int]:
-        """A page of keys, whether there are more, and the registry's revision."""
-        page, count, more = (RegistryItem * _PAGE)(), ctypes.c_uint32(_PAGE), ctypes.c_bool()
-        self._call("dist_registry_range", *_sized(start), *_sized(end), consistency, _ms(timeout),
-                   page, count, more)
-        found = [_item(item) for item in page[:count.value]]
-        revision = self._library.dist_registry_revision(self._pointer)
-        return found, more.value and bool(found), revision
+    def _list(self, prefix: bytes, consistency: int, timeout: float) -> tuple[list[Item], int]:
+        """The keys, and their revision. It begins again if the node restarts meanwhile."""
+        page, more = (RegistryItem * _LISTING_PAGE)(), ctypes.c_bool(True)
+        found: list[Item] = []
+        attempts = 1
+        while more:
+            count = ctypes.c_uint32(_LISTING_PAGE)
+            start = after(found[-1].key) if found else prefix
+            if self._call("dist_registry_range", *_sized(start), *_sized(end_of(prefix)),
+                          consistency, _ms(timeout), page, count, more,
+                          accepted=(REGISTRY_COMPACTED,) if attempts < _LISTING_ATTEMPTS else ()):
+                found, attempts = [], attempts + 1
+            found += map(_item, page[:count.value])
+        return found, self._library.dist_registry_revision(self._pointer)
 
     @_in_turn
     def lease(self, seconds: float, *, hold: bool = False, timeout: float = 5) -> Lease:
@@ -400,7 +403,8 @@ class Registry(Renewed):
         """
         start = bytes_of(key)
         end = end_of(start) if prefix else None
-        state, heard = RegistryWatch(next_revision=revision), time.monotonic()
+        state = RegistryWatch(next_revision=number_of(revision, "a revision"))
+        heard = time.monotonic()
         while timeout is None or time.monotonic() - heard < timeout:
             found = self._changes(start, end, state)
             if found:
@@ -475,5 +479,6 @@ class Registry(Renewed):
     def read_log(self, position: int, *, timeout: float = 5) -> list[tuple[int, bytes]]:
         """Entries from that position on, waited for. Empty when there were none in time."""
         entries, count = (RegistryEntry * _PAGE)(), ctypes.c_uint32(_PAGE)
-        self._call("dist_registry_read_log", position, _ms(timeout), entries, count, None)
+        self._call("dist_registry_read_log", number_of(position, "a position"), _ms(timeout),
+                   entries, count, None)
         return [(entry.position, _copy(entry.data, entry.size)) for entry in entries[:count.value]]

@@ -22,7 +22,7 @@ from ringroad.writes import StreamWrite
 KEY_WINDOW = 3600  # seconds, of map(); as long as a queue keeps results by default
 _FINAL_STATES = {5: "dead", 6: "done", 7: "cancelled"}  # of dist_agent_job_state_t
 _DROPPED = "it has ended, but its result was dropped: up to 1 GiB of them waits for an hour"
-_SHORT_TIMEOUT = 1  # seconds; a watcher may need longer to report a job that has already ended
+_SHORT_TIMEOUT = 3  # seconds; a watcher may need longer to report a job that has already ended
 _GATHERING = 0.05  # seconds for which payloads of an iterator wait for more, to share a write
 _Job = tuple[int, bytes]  # its number among the payloads, and its payload
 

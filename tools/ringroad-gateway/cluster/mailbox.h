@@ -55,6 +55,11 @@ struct Letter {
     kServe,     // the subject has got a queue group
     kRetire,    // ... or lost one
     kCaptures,  // `data` has a line "subject topic" for each subject of each stream
+    kDurable,   // agents have a durable topic `subject`
+    kLive,      // ... or have it no longer
+    kLease,     // the router's copy of these three holds until the monotonic time `client`
+    kEcho,      // the router returns it to JetStream
+    kUnsure,    // a message that came after that time, and that the copy does not store
     kQueues,    // `data` has a line with the queue of each work queue
     kHanded,    // the client got the agent's request whose reply subject is `subject`
     kGone,      // the client has disconnected

@@ -143,14 +143,25 @@ bool Router::route(const Client& from, const InFlight& in_flight, const Message&
     return true;
   }
   const Capture* const capture = capture_of(subject);
-  const bool is_taken = capture != nullptr;
+  // A request to an agent is a call, also if a topic has its name.
+  const bool is_event = capture == nullptr && !durable_topics_.empty() &&
+                        durable_topics_.contains(subject) &&
+                        (message.reply.empty() || (audience_of(subject) & DIST_AGENT_SERVED) == 0);
+  const bool is_taken = capture != nullptr || is_event;
   if (is_taken) pass(cluster_.jetstream, letter(Letter::Kind::kMessage));
   bool has_group = false;
-  const bool is_received = spread(message, reach, is_taken && capture->is_topic, has_group);
+  const bool is_received =
+      spread(message, reach, is_event || (is_taken && capture->is_topic), has_group);
   if (!message.reply.empty() && reach.groups && !is_taken && !has_group && !is_gateway(subject) &&
       (audience_of(subject) & DIST_AGENT_SERVED) != 0) {
     pass(cluster_.services, letter(Letter::Kind::kCall));
     return true;
+  }
+  // A request that gets "no responders" has failed, and must not be stored later.
+  if (!is_sure_ && !is_taken && (message.reply.empty() || is_received)) {
+    Letter unsure = letter(Letter::Kind::kUnsure);
+    unsure.message.reply.clear();
+    pass(cluster_.jetstream, std::move(unsure));
   }
   return is_taken || is_received;
 }
@@ -363,6 +374,14 @@ void Router::on_letter(const Letter& letter) {
   const Message message = letter.message.view();
   if (letter.kind == Letter::Kind::kCaptures) {
     capture(message.data);
+  } else if (letter.kind == Letter::Kind::kDurable) {
+    durable_topics_.insert(letter.message.subject);
+  } else if (letter.kind == Letter::Kind::kLive) {
+    durable_topics_.erase(letter.message.subject);
+  } else if (letter.kind == Letter::Kind::kLease) {
+    sure_until_ = Nanos{static_cast<std::int64_t>(letter.client)};
+  } else if (letter.kind == Letter::Kind::kEcho) {
+    cluster_.jetstream.put({.kind = letter.kind});
   } else if (letter.kind == Letter::Kind::kQueues) {
     cluster_.services.put({.kind = letter.kind, .message = letter.message});
   } else if (letter.kind == Letter::Kind::kCall) {

@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "tools/ringroad-gateway/cluster/interest.h"
 #include "tools/ringroad-gateway/cluster/mailbox.h"
@@ -26,6 +27,8 @@ class Router {
  public:
   Router(Broker& broker, const Cluster& cluster, std::string address, Prng prng);
 
+  // After each read from a client, before its messages are routed.
+  void on_read(Nanos now) { is_sure_ = now < sure_until_; }
   // As in Broker::Host.
   bool route(const Client& from, const InFlight& in_flight, const Message& message,
              const Reach& reach);
@@ -104,6 +107,10 @@ class Router {
   Nanos askers_since_;
   std::deque<Capture> captures_;
   SubjectIndex<Capture> capture_index_;
+  std::unordered_set<std::string, Hash, std::equal_to<>> durable_topics_;  // of agents
+  // The lease of these copies.
+  Nanos sure_until_;
+  bool is_sure_ = false;
 };
 
 }  // namespace ringroad::gateway

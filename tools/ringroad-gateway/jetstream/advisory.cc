@@ -12,12 +12,11 @@ constexpr std::size_t kReasonBytesMax = 4096;
 
 Advisory make(std::string_view event, std::string_view type, const ConsumerRecord& consumer,
               const DeliveryId& delivery, Nanos now, Json json) {
-  std::string subject =
-      cat(kEventPrefix, "ADVISORY.CONSUMER.", event, ".", consumer.stream, ".", consumer.name);
+  std::string subject = cat(kEventPrefix, event, ".", consumer.stream, ".", consumer.name);
   std::string id = control::sha256_hex(
       cat(subject, " ", consumer.created, " ", delivery.stream_sequence, " ", delivery.time_ns));
   id.resize(kIdBytes);
-  json["type"] = cat("io.nats.jetstream.advisory.v1.", type);
+  json["type"] = cat("io.nats.jetstream.", type);
   json["id"] = id;
   json["timestamp"] = time_text(now);
   json["stream"] = consumer.stream;
@@ -31,7 +30,8 @@ Advisory make(std::string_view event, std::string_view type, const ConsumerRecor
 
 Advisory Advisory::of_max_deliveries(const ConsumerRecord& consumer, const DeliveryId& last,
                                      Nanos now) {
-  return make("MAX_DELIVERIES", "max_deliver", consumer, last, now, Json::object());
+  return make("ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver", consumer, last, now,
+              Json::object());
 }
 
 Advisory Advisory::of_termination(const ConsumerRecord& consumer, const DeliveryId& delivery,
@@ -41,7 +41,17 @@ Advisory Advisory::of_termination(const ConsumerRecord& consumer, const Delivery
   std::string text(reason.substr(0, kReasonBytesMax));
   absl::StripAsciiWhitespace(&text);
   if (!text.empty()) json["reason"] = text;
-  return make("MSG_TERMINATED", "terminated", consumer, delivery, now, std::move(json));
+  return make("ADVISORY.CONSUMER.MSG_TERMINATED", "advisory.v1.terminated", consumer, delivery, now,
+              std::move(json));
+}
+
+// It has no `ack_time`, since the cluster does not keep the time of a delivery.
+Advisory Advisory::of_acknowledgement(const ConsumerRecord& consumer, const DeliveryId& delivery,
+                                      Nanos now) {
+  Json json;
+  json["consumer_seq"] = delivery.consumer_sequence;
+  return make("METRIC.CONSUMER.ACK", "metric.v1.consumer_ack", consumer, delivery, now,
+              std::move(json));
 }
 
 }  // namespace ringroad::gateway

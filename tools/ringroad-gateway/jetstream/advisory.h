@@ -1,4 +1,5 @@
-// The advisories that tell of a message that a consumer has given up, in nats-server's format.
+// The advisories that tell of a message that a consumer has given up, and the samples of
+// acknowledgements, in nats-server's format.
 #pragma once
 
 #include "tools/ringroad-gateway/jetstream/catalog.h"
@@ -16,6 +17,8 @@ struct Advisory {
                                     Nanos now);
   static Advisory of_termination(const ConsumerRecord& consumer, const DeliveryId& delivery,
                                  std::string_view reason, Nanos now);
+  static Advisory of_acknowledgement(const ConsumerRecord& consumer, const DeliveryId& delivery,
+                                     Nanos now);
 
   std::string subject, json;
   std::string id;  // each gateway derives the same one, so a stream can discard a repetition

@@ -1,5 +1,6 @@
 #include "tools/ringroad-gateway/jetstream/catalog.h"
 
+#include "absl/strings/str_join.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::gateway {
@@ -64,7 +65,8 @@ Task<agent::Reply> declare(agent::Line& line, Engine& engine, const Stream& stre
                {"topic", stream.topic},
                {"migrated", stream.is_migrated}};
   if (!stream.creator.empty()) json["creator"] = stream.creator;
-  const std::string record = text_of(json);
+  const std::string record = text_of(json),
+                    subjects = declaration.removes ? "" : absl::StrJoin(settings.subjects, " ");
   declaration.record = {bytes_in(key), stream.revision, bytes_in(record),
                         declaration.record.folder_revision};
   declaration.folder = bytes_in(folder);
@@ -85,8 +87,14 @@ Task<agent::Reply> declare(agent::Line& line, Engine& engine, const Stream& stre
     declaration.time_ns = line.wall_clock().count;
     agent::Buffer value;
     machine::append_item(declaration, value);
+    agent::append_bytes(bytes_in(subjects), value);
+    if (value.size() > line.value_bytes_max())
+      co_return bad_stream("the stream's subjects and metadata are too long");
     agent::Reply reply = co_await engine.send(
-        {.kind = machine::Kind::kIndex, .key = bytes_in(name), .value = value});
+        {.kind = machine::Kind::kIndex,
+         .flags = static_cast<std::uint16_t>(stream.is_legacy ? machine::kShared : 0),
+         .key = bytes_in(name),
+         .value = value});
     if (reply.ok()) co_return reply;
     if (rejection_in(reply.answer()) != machine::Rejection::kNoIndex) co_return refusal_of(reply);
     co_await engine.pause(kBackgroundPause);

@@ -52,6 +52,7 @@ struct Stream {
   bool is_legacy = false;
   std::uint64_t legacy_first = 0;  // the messages before it were purged
   bool is_migrated = false;        // it was a legacy record
+  bool is_of_agents = false;       // it has no record, and stands for their durable topic
 };
 using StreamPointer = std::shared_ptr<const Stream>;
 

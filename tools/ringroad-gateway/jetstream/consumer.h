@@ -6,7 +6,7 @@
 #include <list>
 
 #include "consensus/agent/group_reader.h"
-#include "tools/ringroad-gateway/core/message.h"
+#include "tools/ringroad-gateway/cluster/mailbox.h"
 #include "tools/ringroad-gateway/core/shares.h"
 #include "tools/ringroad-gateway/jetstream/advisory.h"
 #include "tools/ringroad-gateway/jetstream/catalog.h"
@@ -21,8 +21,8 @@ class Outlet {
   virtual bool hears_pull(const std::string& subject) = 0;
   // A subscription to exactly that subject, and in the queue group if there is one.
   virtual bool hears_push(const std::string& subject, const std::string& group) = 0;
-  // The subjects of the streams, and the work queues, as in a Letter.
-  virtual void capture(std::string subjects, std::string queues) = 0;
+  // For the router, in order with the messages.
+  virtual void put(Letter letter) = 0;
 
  protected:
   ~Outlet() = default;

@@ -313,6 +313,12 @@ Task<Json> JetStream::acknowledge(Request& request) {
       co_return no_consumer();
     request.consumer = present;
   }
+  if (const std::uint64_t percent = request.consumer->settings.sampled_percent;
+      percent != 0 && line_.draw() % 100 < percent) {
+    const auto settlement = read_verdict(id.stream_sequence, 0, message.data);
+    if (settlement && settlement->verdict == machine::Verdict::kDone)
+      start(advise(Advisory::of_acknowledgement(*request.consumer, id, line_.wall_clock())));
+  }
   running(*request.stream, request.consumer)
       .on_acknowledgement(id.stream_sequence, static_cast<std::uint32_t>(id.deliveries), id.time_ns,
                           message.data, message.reply, request.letter.client);

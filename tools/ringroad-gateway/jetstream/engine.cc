@@ -39,6 +39,12 @@ Refusal refusal_of(Rejection rejection, std::uint64_t value, std::string_view re
       return {503, 10023,
               reason_or("the cluster keeps 90000 large messages; fix: delete some, or raise "
                         "/limits/message_bytes_max")};
+    case Rejection::kOtherCreator:
+      return bad_stream(
+          "agents have created this stream's topic or queue, so only they can limit, purge or "
+          "delete its messages; fix: leave the limits out, or use another name and subject");
+    case Rejection::kOverlap:
+      return {400, 10065, "subjects overlap with a durable topic of agents"};
     case Rejection::kGroupsFull:
       return {400, 10026,
               cat("maximum consumers limit reached", reason.empty() ? "" : ": ", reason)};
@@ -75,6 +81,18 @@ Future<Done> Engine::pause(Nanos time) {
   Future<Done> over;
   line_.later(time, [set = over.setter()] { set({}); });
   return over;
+}
+
+Future<Done> Engine::await_publishers() {
+  Future<Done> over;
+  agent::await_publishers(line_, [set = over.setter()] { set({}); });
+  return over;
+}
+
+Task<std::uint64_t> Engine::count_members() {
+  const agent::Reply reply = co_await ask(
+      {.kind = machine::Kind::kListStreams, .key = bytes_in("t/"), .end = bytes_in("t/")});
+  co_return reply.reader().next().number;
 }
 
 Task<StreamState> Engine::describe(std::string stream) {
@@ -135,10 +153,11 @@ Task<agent::StoredEntry> Engine::find(std::string stream, std::string filter, Se
 }
 
 Task<std::uint64_t> Engine::erase(std::string stream, std::string filter, std::uint64_t first,
-                                  std::uint64_t last) {
+                                  std::uint64_t last, std::uint16_t flags) {
   std::uint64_t count = 0;
   for (bool more = first <= last; more;) {
     const agent::Reply reply = co_await ask({.kind = machine::Kind::kErase,
+                                             .flags = flags,
                                              .key = bytes_in(stream),
                                              .value = bytes_in(filter),
                                              .revision = machine::Revision{last},

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "consensus/agent/fetch.h"
+#include "consensus/agent/route_lease.h"
 #include "consensus/machine/index_items.h"
 #include "tools/ringroad-gateway/jetstream/task.h"
 
@@ -33,6 +34,10 @@ class Engine {
   Task<agent::Reply> ask(machine::Request request);
 
   Future<Done> pause(Nanos time);
+  // Until all agents and gateways store messages by the declarations so far.
+  Future<Done> await_publishers();
+  // Of consensus. 0: the member that answers does not say.
+  Task<std::uint64_t> count_members();
   Task<StreamState> describe(std::string stream);
   Task<machine::GroupItem> describe_group(std::string stream, std::string group);
   Task<std::vector<agent::StoredEntry>> fetch(agent::Fetch fetch, Nanos timeout = kClusterTimeout);
@@ -45,7 +50,7 @@ class Engine {
   Task<agent::StoredEntry> find(std::string stream, std::string filter, Search search);
   // Returns how many entries have gone.
   Task<std::uint64_t> erase(std::string stream, std::string filter, std::uint64_t first,
-                            std::uint64_t last);
+                            std::uint64_t last, std::uint16_t flags = 0);
   // Applies the window to the stored message ids.
   Task<> shorten_key_window(std::string stream, Nanos window);
 

@@ -37,6 +37,7 @@ JetStream::JetStream(agent::Line& line, Outlet& outlet, std::string name)
       requests_(kRequestsMax),
       last_job_(agent::kJobIdsFirst + line.draw() % agent::kJobIdsDrawn) {
   author_->on_written = std::bind_front(&JetStream::on_written, this);
+  route_lease_.start(name_);
   tick();
 }
 
@@ -50,6 +51,7 @@ void JetStream::tick() {
   std::erase_if(running_, [](const auto& one) { return one.second.is_idle(); });
   for (const auto& [path, consumer] : consumers_) wake_consumer(path);
   tasks_after_sweep_ = 0;
+  redeclare_some();
   for (auto& [name, migration] : migrations_) refuse_overdue(migration);
   const auto migrate_soon = [this](const std::string& stream) {
     if (migrations_.size() < kMigrationsAtOnce && streams_.contains(stream))
@@ -100,8 +102,8 @@ const JetStream::Method* JetStream::find_method(std::string_view& subject) {
 JetStream::Lane JetStream::lane_of(const Letter& letter) {
   std::string_view subject = letter.message.subject;
   if (!is_jetstream_request(subject)) {
-    const auto& found = subjects_.match(subject);
-    return {found.empty() ? "" : found.front()->second.front()->stream->settings.name};
+    const StreamPointer stream = stream_for(letter.message.subject);
+    return {stream == nullptr ? "" : stream->settings.name};
   }
   subject.remove_prefix(kJetStreamPrefix.size());
   const Method* const method = find_method(subject);
@@ -116,6 +118,7 @@ bool JetStream::has_space_for(const Letter& letter, const Lane& lane) const {
 }
 
 void JetStream::on_letter(Letter letter) {
+  if (letter.kind == Letter::Kind::kEcho) return on_echo_({});
   if (deferred_.empty() && post_bytes_.is_below_limit() &&
       requests_.is_below_limit(consumer_shares_.waiting_reads.used()))
     return admit(std::move(letter));
@@ -154,6 +157,7 @@ void JetStream::poll() {
 }
 
 void JetStream::admit(Letter letter) {
+  if (letter.kind == Letter::Kind::kUnsure) return on_unsure(std::move(letter));
   if (!is_jetstream_request(letter.message.subject)) return publish({.letter = std::move(letter)});
   start(serve(std::move(letter)));
 }
@@ -227,8 +231,7 @@ void JetStream::end_turn(const std::string& directory) {
 
 // They are not refused, because clients set them by default.
 void JetStream::warn_of_unused_settings(const Json& config) {
-  for (const char* const name :
-       {"storage", "compression", "placement", "mem_storage", "direct", "sample_freq"}) {
+  for (const char* const name : {"storage", "compression", "placement", "mem_storage", "direct"}) {
     if (Fields(config).is_set(name) && config[name] != "file" && config[name] != "none" &&
         warned_of_.insert(name).second) {
       log(cat("warning: a client uses JetStream's setting ", name, ", which has no effect here"));
@@ -347,7 +350,9 @@ void JetStream::on_current() {
           cat(subject, " ", stream->is_queue() || stream->is_bucket() ? "" : stream->topic, "\n");
     }
   }
-  outlet_.capture(std::move(lines), std::move(queues));
+  store_unsure();
+  outlet_.put({.kind = Letter::Kind::kCaptures, .message = {.data = std::move(lines)}});
+  outlet_.put({.kind = Letter::Kind::kQueues, .message = {.data = std::move(queues)}});
 }
 
 // ---- migrations: one at a time for each stream ----

@@ -14,7 +14,7 @@
 
 namespace ringroad::gateway {
 
-class JetStream {
+class JetStream final : private agent::RouteLease::Holder {
  public:
   // `name` is the sender of its entries.
   JetStream(agent::Line& line, Outlet& outlet, std::string name);
@@ -29,6 +29,8 @@ class JetStream {
   void on_interest(const std::string& pattern);
   // Tells the waiting pulls that they have to ask another gateway.
   void dismiss(std::string_view status);
+  // Before the gateway ends, so that no declaration waits for it.
+  void leave() { route_lease_.stop(); }
   // When a majority of the cluster has last answered. 0: never.
   Nanos answered_at() const { return answered_at_; }
 
@@ -127,6 +129,21 @@ class JetStream {
   std::string free_topic(Stream stream) const;
   std::vector<StreamPointer> streams_for(const Request& request) const;
 
+  // routing.cc
+  // Null: nothing stores that subject.
+  StreamPointer stream_for(const std::string& subject);
+  void on_routes(const std::vector<machine::RouteChange>& changes,
+                 std::function<void(bool)> done) override;
+  static Task<> report_to(std::function<void(bool)> done, Task<> task);
+  Task<> apply_routes(std::vector<machine::RouteChange> changes);
+  Task<> list_topics();
+  void set_topic(const std::string& topic, bool is_durable);
+  void redeclare_some();
+  Task<> redeclare(StreamPointer stream);
+  void on_renewed() override;
+  void on_unsure(Letter letter);
+  void store_unsure();
+
   // publishing.cc
   void publish(Post post);
   void append(Post post, machine::PostTerms terms);
@@ -182,6 +199,13 @@ class JetStream {
   std::deque<Capture> captures_;
   SubjectIndex<Capture> subjects_;
   std::map<std::string, Migration> migrations_;
+
+  agent::RouteLease route_lease_{line_, *this};
+  std::map<std::string, StreamPointer> topics_;  // of agents; null until a message comes
+  std::set<std::string> to_redeclare_;
+  std::function<void(Done)> on_echo_;
+  std::vector<Letter> unsure_;
+  std::size_t unsure_bytes_ = 0;
 
   const std::shared_ptr<agent::Author> author_ = std::make_shared<agent::Author>();
   std::set<std::shared_ptr<agent::Appender>> unflushed_;

@@ -58,15 +58,21 @@ std::optional<Refusal> read_terms(const Message& message, const StreamSettings& 
   return time ? read_time_to_live(*time, stream, terms.time_to_live) : std::nullopt;
 }
 
+bool has_conditions(const Message& message, const machine::PostTerms& terms) {
+  return terms.expected_last != machine::kAnyPosition ||
+         terms.expected_of_subject != machine::kAnyPosition ||
+         terms.rollup != machine::Rollup::kNone ||
+         header_of(message.headers, "Nats-Expected-Last-Msg-Id");
+}
+
 }  // namespace
 
 void JetStream::publish(Post post) {
-  const auto& found = subjects_.match(post.letter.message.subject);
-  if (found.empty()) {
+  post.stream = stream_for(post.letter.message.subject);
+  if (post.stream == nullptr) {
     notify(post, std::nullopt);
     return outlet_.send(post.letter.message.reply, {.headers = std::string(kNoResponders)});
   }
-  post.stream = found.front()->second.front()->stream;
   const Stream& stream = *post.stream;
   const Permissions& may = post.letter.permissions;
   if (stream.settings.is_silent) post.letter.message.reply.clear();
@@ -77,6 +83,10 @@ void JetStream::publish(Post post) {
     return refuse(post, *refusal);
   if (terms.rollup == machine::Rollup::kAll && !stream.lets_manage(may))
     return refuse(post, stream.denied());
+  if (stream.is_of_agents) {
+    if (!has_conditions(post.letter.message.view(), terms)) return append(std::move(post), terms);
+    return refuse(post, bad_request("expectations and rollups need a stream on this topic"));
+  }
   // It must not overtake those that wait.
   const auto migration = migrations_.find(stream.settings.name);
   if (stream.is_legacy || (migration != migrations_.end() && !migration->second.posts.empty()))
@@ -100,17 +110,18 @@ void JetStream::append(Post post, machine::PostTerms terms) {
   terms.expected_key = bytes_in(expected_key);
   terms.mirror_head = bytes_in(mirror_head);
   const auto appender = appenders_.of(stream.key());
-  appender->add(
-      author_,
-      {.head = {.time_ns = static_cast<std::uint64_t>(line_.wall_clock().count),
-                .id = stream.is_queue() ? ++last_job_ : 0,
-                .sender = bytes_in(name_)},
-       .headers = bytes_in(headers),
-       .data = bytes_in(message.data),
-       .token = ++last_token_,
-       .deadline = line_.now() +
-                   (appenders_.fits(message.size()) ? kClusterTimeout : agent::Line::kPatience),
-       .options = {.key = key, .key_window = stream.settings.duplicate_window, .terms = &terms}});
+  appender->add(author_, {.head = {.time_ns = static_cast<std::uint64_t>(line_.wall_clock().count),
+                                   .id = stream.is_queue() ? ++last_job_ : 0,
+                                   .sender = bytes_in(name_)},
+                          .headers = bytes_in(headers),
+                          .data = bytes_in(message.data),
+                          .token = ++last_token_,
+                          .deadline = line_.now() + (appenders_.fits(message.size())
+                                                         ? kClusterTimeout
+                                                         : agent::Line::kPatience),
+                          .options = {.key = key,
+                                      .key_window = stream.settings.duplicate_window,
+                                      .terms = stream.is_of_agents ? nullptr : &terms}});
   unflushed_.insert(appender);
   last_posts_[stream.settings.name] = last_token_;
   post.claim = post_bytes_.claim(stream.settings.name, post.letter.size());
@@ -156,7 +167,8 @@ void JetStream::on_written(const agent::Written& written) {
           post.letter.message.reply,
           {.data = cat(head, sequence++, written.is_duplicate ? R"(,"duplicate":true})" : "}")});
       notify(post, std::nullopt);
-    } else if (written.rejection == Rejection::kNoIndex || written.error == DIST_AGENT_NOT_FOUND) {
+    } else if (!post.stream->is_of_agents && (written.rejection == Rejection::kNoIndex ||
+                                              written.error == DIST_AGENT_NOT_FOUND)) {
       hold(std::move(post));
     } else if (written.rejection == Rejection::kOtherLastKey) {
       start(refuse_with_last_id(std::move(post)));
@@ -176,6 +188,8 @@ void JetStream::on_written(const agent::Written& written) {
 }
 
 void JetStream::refuse(const Post& post, const Refusal& refusal) {
+  if (post.letter.message.reply.empty() && !post.on_end)
+    return line_.count(host::Loss::kFailedPublishes, 1);
   Json json = refusal.json();
   json.update({{"stream", post.stream->settings.name}, {"seq", 0}});
   outlet_.send(post.letter.message.reply, {.data = text_of(json)});

@@ -335,6 +335,9 @@ std::optional<Refusal> read_settings(const Json& json, ConsumerSettings& setting
               .pull_time_max = Nanos(fields.count("max_expires")),
               .has_flow_control = fields.flag("flow_control"),
               .is_headers_only = fields.flag("headers_only")};
+  const std::string sampled = fields.text("sample_freq");
+  (void)parse_count(std::string_view(sampled).substr(0, sampled.find('%')),
+                    settings.sampled_percent);
   if (auto refusal = read_start(fields, settings)) return refusal;
   if (fields.is_set("filter_subject")) settings.filter.push_back(fields.text("filter_subject"));
   for (const std::int64_t one : fields.numbers("backoff")) settings.patiences.emplace_back(one);

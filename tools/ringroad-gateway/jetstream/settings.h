@@ -55,6 +55,7 @@ struct ConsumerSettings {
   // 0: no limit, or none.
   std::uint64_t deliveries_max = 0, pending_max = 0, pulls_max = 0, batch_max = 0;
   std::uint64_t pull_bytes_max = 0;
+  std::uint64_t sampled_percent = 0;  // of the acknowledgements
   Nanos heartbeat, idle_max, pull_time_max;
   bool has_flow_control = false, is_headers_only = false;
 };

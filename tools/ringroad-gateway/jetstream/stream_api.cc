@@ -90,6 +90,28 @@ Task<> add_deleted(Engine& engine, std::string stream, Json& info) {
   co_return Done{};
 }
 
+// Members have no tags. As in nats-server, a placement means nothing to a cluster of one.
+Task<> check_placement(Engine& engine, const StreamSettings& settings, bool sets_copies,
+                       StreamPointer old) {
+  const auto placement_of = [](const StreamSettings& one) {
+    return Fields(one.json).object("placement");
+  };
+  const Json placement = placement_of(settings);
+  const bool is_placed = (old == nullptr || placement != placement_of(old->settings)) &&
+                         (Fields(placement).is_set("tags") || Fields(placement).is_set("cluster"));
+  const std::uint64_t replicas = sets_copies ? Fields(settings.json).count("num_replicas") : 1;
+  if (replicas <= 1 && !is_placed) co_return Done{};
+  const std::uint64_t members = co_await engine.count_members();
+  if (members == 1 && replicas > 1)
+    co_return Refusal{500, 10074, "replicas > 1 not supported in non-clustered mode"};
+  const std::string lack = is_placed && members > 1 ? "members have no tags or cluster names"
+                           : members != 0 && members < replicas
+                               ? cat("the cluster has ", members, " members")
+                               : "";
+  if (lack.empty()) co_return Done{};
+  co_return Refusal{400, 10005, cat("no suitable peers for placement: ", lack)};
+}
+
 }  // namespace
 
 Task<Json> JetStream::account_info(Request& request) {
@@ -140,6 +162,7 @@ Task<Json> JetStream::create_stream(Request& request) {
     if (old->is_migrated ? !is_same_request(old->settings, stream.settings)
                          : old->settings.json != stream.settings.json)
       co_return Refusal{400, 10058, "stream name already in use with a different configuration"};
+    co_await engine_.await_publishers();
     co_return co_await info_of(old, false);
   }
   const auto is_own = [&](const auto& other) { return other.second->creator == stream.creator; };
@@ -191,8 +214,10 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
       }
     }
   }
+  const std::uint64_t checked_revision = stream_records_.next_revision();
+  co_await check_placement(engine_, settings, sets_copies, request.stream);
   machine::IndexDeclaration declaration{
-      .record = {.folder_revision = stream_records_.next_revision()},
+      .record = {.folder_revision = checked_revision},
       .settings = machine::kSetsWhenFull | machine::kSetsBytes | machine::kSetsAge,
       .first = settings.first_sequence};
   // Clients ask for one replica of a bucket or an object store by default.
@@ -202,6 +227,7 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
   }
   co_await declare(line_, engine_, stream, declaration);
   co_await catch_up();
+  co_await engine_.await_publishers();
   const StreamPointer written = std::make_shared<Stream>(stream);
   co_return co_await info_of(written, false);
 }
@@ -243,8 +269,9 @@ Task<Json> JetStream::delete_message(Request& request) {
   if (request.stream->settings.denies_delete)
     co_return Refusal{500, 10057, "message delete not permitted"};
   const std::uint64_t first = std::max<std::uint64_t>(sequence, 1);
+  const std::uint16_t flags = Fields(request.json).flag("no_erase") ? 0 : machine::kFromFiles;
   const std::uint64_t count =
-      co_await engine_.erase(request.stream->key(), std::string(), first, sequence);
+      co_await engine_.erase(request.stream->key(), std::string(), first, sequence, flags);
   if (count > 0) co_return success();
   const StreamState state = co_await engine_.describe(request.stream->key());
   if (sequence < state.index.first || sequence > state.index.last)

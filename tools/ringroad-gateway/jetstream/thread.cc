@@ -20,6 +20,7 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
     thread_ = {};
     if (jetstream_ != nullptr && has_quorum(line_.now())) {
       const auto lock = line_.lock();
+      jetstream_->leave();
       line_.finish_questions(line_.now() + seconds(1) + line_.write_time() * 2);
     }
     line_.stop();
@@ -36,6 +37,7 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
     while (jetstream_->answered_at() == Nanos{} && line_.now() < deadline)
       line_.pause(milliseconds(1));
     answered_at_ns_ = line_.now().count;
+    hand_over();
     thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
     return absl::OkStatus();
   }
@@ -72,7 +74,7 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
   }
 
   // The loop gets the letters of one pass together.
-  void put(Letter letter) {
+  void put(Letter letter) override {
     if (out_.empty()) line_.at({}, [this] { hand_over(); });
     out_.push_back(std::move(letter));
   }
@@ -85,11 +87,6 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
     if (!subject.starts_with(kInboxPrefix)) message.origin.clear();
     message.subject = subject;
     put({.message = std::move(message)});
-  }
-  void capture(std::string subjects, std::string queues) override {
-    put({.kind = Letter::Kind::kCaptures, .message = {.data = std::move(subjects)}});
-    put({.kind = Letter::Kind::kQueues, .message = {.data = std::move(queues)}});
-    hand_over();
   }
   bool has_room() override { return !loop_.is_full(); }
   bool hears_pull(const std::string& subject) override { return interest_.matches(subject); }

@@ -233,6 +233,7 @@ void Server::on_ready(Connection& connection, std::uint32_t events) {
   const bool is_broken = (events & (EPOLLERR | EPOLLHUP)) != 0;
   if ((events & EPOLLIN) != 0 || connection.is_shaking_hands()) {
     if (const std::optional<std::size_t> bytes = connection.read(buffer_)) {
+      router_.on_read(monotonic_now());
       if (*bytes > 0 && connection.is_open()) broker_.receive(connection, {buffer_.data(), *bytes});
       connection.overloaded = router_.take_overloaded();
       if (connection.overloaded != 0 || connection.in_flight.is_full())

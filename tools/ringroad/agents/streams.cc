@@ -16,6 +16,7 @@ constexpr double kYearSeconds = 365 * 86'400;
 constexpr Duration kQuietTurn{1'000};  // without an event, before a look whether any is left
 
 const char* word_of(dist_agent_full_t when_full) {
+  if (when_full == DIST_AGENT_KEEP_UNREAD) return "keep_unread";
   if (when_full == DIST_AGENT_WAIT) return "wait";
   return when_full == DIST_AGENT_REFUSE ? "refuse" : "drop";
 }
@@ -23,12 +24,15 @@ const char* word_of(dist_agent_full_t when_full) {
 // Throws a WrongValue.
 Keep typed_limits(const Given& given) {
   Keep keep;
-  keep.bytes_max = given.whole("--size", 1, 1'000'000'000'000'000, 0);
+  keep.bytes_max = given.text("--size") == "any"
+                       ? DIST_AGENT_NO_SIZE
+                       : given.whole("--size", 1, 1'000'000'000'000'000, 0);
   keep.age_max = duration_of(given.seconds("--age", 0, 3 * kYearSeconds, 0));
   if (given.has("--age") && keep.age_max.count() == 0) keep.age_max = ringroad::kForever;
   keep.attempts_max = static_cast<std::uint32_t>(given.whole("--attempts", 1, 1'000, 0));
   keep.patience = duration_of(given.seconds("--patience", 0.001, 7 * 86'400, 0));
-  for (const auto when_full : {DIST_AGENT_DROP_OLDEST, DIST_AGENT_WAIT, DIST_AGENT_REFUSE}) {
+  for (const auto when_full :
+       {DIST_AGENT_DROP_OLDEST, DIST_AGENT_WAIT, DIST_AGENT_REFUSE, DIST_AGENT_KEEP_UNREAD}) {
     if (given.text("--when-full") == word_of(when_full)) keep.when_full = when_full;
   }
   if (given.has("--copies")) {
@@ -53,7 +57,9 @@ json limits_json(const Keep& keep, bool is_topic) {
 
 std::string limits_text(const Keep& keep, bool is_topic) {
   const std::string text =
-      cat("keeps up to ", bytes_text(static_cast<double>(keep.bytes_max)),
+      cat(keep.bytes_max == DIST_AGENT_NO_SIZE
+              ? "keeps any size"
+              : cat("keeps up to ", bytes_text(static_cast<double>(keep.bytes_max))),
           keep.age_max.count() == 0 ? "" : cat(" for ", span_text(keep.age_max)),
           keep.copies == 0 ? "" : cat(" on ", plural(keep.copies, "member")),
           "; when full: ", word_of(keep.when_full));

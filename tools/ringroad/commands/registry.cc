@@ -20,7 +20,7 @@ namespace {
 using nlohmann::json;
 
 constexpr std::uint64_t kPage = 256;   // the most keys that registry.range answers at once
-constexpr double kTurnSeconds = 1;     // between two looks whether anybody still reads
+constexpr double kTurnSeconds = 2;     // between two looks whether anybody still reads
 constexpr double kPauseSeconds = 0.1;  // before a watch asks again that got no answer
 constexpr double kQuietSeconds = 2;    // a node restarts in less
 
@@ -132,9 +132,8 @@ absl::StatusOr<ExitCode> range(Session& session, const Given& given) {
       ++shown;
     }
     if (!session.is_json()) session.out.write(lines);
-    // That of the first page: a watch from there on tells of all that changed behind it.
     const json& revision = child_of(*page, "registry_revision");
-    if (revision.is_number()) answer.emplace("registry_revision", revision);
+    if (revision.is_number()) params["revision"] = answer["registry_revision"] = revision;
     more = flag_of(*page, "more");
     params["from"] = child_of(*page, "next");
   }

@@ -27,6 +27,10 @@ json fetch_topics(const Session& session, const Agent& agent) {
   return {{"schema_version", 1}, {"topics", topics}};
 }
 
+std::string limit_text(std::optional<double> bytes) {
+  return bytes >= static_cast<double>(DIST_AGENT_NO_SIZE) ? "none" : bytes_text(bytes);
+}
+
 std::string draw_topics(const json& answer, const Look& look) {
   const Table table = table_of(list_of(answer, "topics"),
                                {{{"TOPIC", false, 12}, field("name")},
@@ -34,7 +38,7 @@ std::string draw_topics(const json& answer, const Look& look) {
                                 {{"FIRST", true, 0, true}, field("first", figure_text)},
                                 {{"LAST", true, 0, true}, field("last", figure_text)},
                                 {{"SIZE", true}, field("bytes", bytes_text)},
-                                {{"LIMIT", true}, field("bytes_max", bytes_text)},
+                                {{"LIMIT", true}, field("bytes_max", limit_text)},
                                 {{"OLDEST", true}, field("oldest_age_seconds", age_text)},
                                 {{"AGE-MAX", true, 0, true}, field("age_max_seconds", age_text)},
                                 {{"FULL", false, 0, true}, field("when_full")},
@@ -224,20 +228,22 @@ std::vector<Command> topic_commands() {
        .run = follow_topic},
       {.path = "topic declare",
        .summary = "Makes a topic durable, or changes its limits.",
-       .details = "Omitted limits are unchanged. By default, a full topic drops its oldest events. "
-                  "With wait or refuse, it keeps events that a named follower has not read, and "
-                  "publishers wait or fail immediately.",
+       .details =
+           "Omitted limits are unchanged. By default, a full topic drops only events that no "
+           "named follower or group still needs, and otherwise publishers wait. With drop, "
+           "it drops the oldest events in any case. With wait or refuse, it drops nothing "
+           "before a named follower has read it, and publishers wait or fail immediately.",
        .arguments = {topic},
-       .options = {{"--size", "maximum size: 500K, 64M, 2G (default: 1 GiB)", "BYTES"},
+       .options = {{"--size", "maximum size: 500K, 64M, 2G, or any (default: any)", "BYTES"},
                    {"--age", "maximum age of events: 90, 10m, 24h; 0: no limit (default: 0)",
                     "SECONDS"},
                    {"--when-full",
-                    "drop, wait or refuse (default: drop)",
+                    "keep_unread, drop, wait or refuse (default: keep_unread)",
                     "WHAT",
                     Source::kNothing,
-                    {"drop", "wait", "refuse"}},
+                    {"keep_unread", "drop", "wait", "refuse"}},
                    copies_option()},
-       .examples = {{"ringroad topic declare news", "keep the last 1 GiB"},
+       .examples = {{"ringroad topic declare news", "keep all events"},
                     {"ringroad topic declare logs.app --size 64M --age 24h",
                      "keep one day of events, up to 64 MB"}},
        .run = declare_topic},

@@ -1,0 +1,48 @@
+// What the cluster knows of readers apart from existing topics. Rows have no stream, so their keys
+// begin with the id 0. The rest of a key is one of these:
+//
+//   "PATTERN NAME"  a named follower or group. It gets a position in each new topic that matches
+//   "TOPIC NAME"    the same for one topic that does not exist, or has just been made again
+//   "TOPIC "        the end of a removed topic, from which its readers learn what they have missed
+//
+// Removals make rows of the last two kinds without a limit, so the oldest of those give way.
+//
+// Pure.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "absl/container/btree_set.h"
+#include "consensus/machine/stream_table.h"
+
+namespace ringroad::machine {
+
+struct Subscription {
+  StreamId removed = {};      // the topic whose removal made the row; 0: a follower did
+  std::uint64_t entries = 0;  // that the follower had not read; of an end: the last position
+};
+
+class Subscriptions : public StreamTable<NameInStream, Subscription, NameInStreamLess> {
+ public:
+  static constexpr std::size_t kRemovedFollowersMax = 16'384, kEndsMax = 4096;
+
+  static Key key_of(std::string_view pattern, std::string_view name);
+
+  void put(const Key& key, Value row);
+  // Returns the row, or an empty one.
+  Value take(const Key& key);
+
+  void add(const Key& key, Value row);
+  void erase(Map::Iterator at);
+
+ private:
+  using ByAge = absl::btree_set<NameInStream, NameInStreamLess>;  // by `removed`
+
+  ByAge& by_age_of(const Key& key);
+
+  ByAge followers_, ends_;
+};
+
+}  // namespace ringroad::machine
