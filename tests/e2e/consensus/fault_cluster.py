@@ -55,6 +55,7 @@ class FaultCluster:
         self.spared: set[int] = set()  # nodes whose programs no fault ends
         self.other_build = scene.build  # an upgrade swaps it with that of the nodes
         self.bytes_lost = 0  # by power cuts
+        self.round_trip_ms = 0  # of links without a fault
 
     def _preloading(self, node: int) -> list[str]:
         return ["env", f"TEST_CLOCK={self.scene.path(f'clock-{node}')}",
@@ -119,6 +120,12 @@ class FaultCluster:
         done = self.scene.run(self.scene.program(programs.FABRIC), "ctl", "--socket",
                               self.scene.path("fabric-control.sock"), *words)
         assert done.code == 0, done.tail()
+
+    def restore_links(self, direction: str = "*<->*") -> None:
+        """`direction` is the fabric's."""
+        self.fabric_control("set", direction, "none")
+        if self.round_trip_ms:
+            self.fabric_control("set", direction, f"delay={self.round_trip_ms * 500}us")
 
     def set_clock(self, node: int, seconds: int) -> None:
         """Sets how far the node's wall clock is ahead."""

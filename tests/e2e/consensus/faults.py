@@ -175,7 +175,7 @@ def spoil_link(direction: str, *words: str) -> Action:
     def spoil(cluster: FaultCluster, nodes: Nodes, _: Fault) -> Lasting:
         cluster.fabric_control("set", direction.format(*nodes), *words)
         yield
-        cluster.fabric_control("set", direction.format(*nodes), "none")
+        cluster.restore_links(direction.format(*nodes))
     return spoil
 
 
@@ -183,6 +183,8 @@ def restart_fabric(cluster: FaultCluster, _nodes: Nodes, _: Fault) -> Lasting:
     cluster.cluster.fabric.kill()
     yield
     cluster.cluster.fabric = cluster.scene.fabric(len(cluster.ids))
+    if cluster.round_trip_ms:
+        cluster.restore_links()
 
 
 # ---- what operators do, as the manual says ----

@@ -64,9 +64,10 @@ class Run:
         self.readers: list[threading.Thread] = []
         me = self.agents[0]
         me.declare("topic", TOPIC, keep="2 MiB", when_full="wait", timeout=PATIENCE)
-        me.declare("queue", QUEUE, attempts=1000, patience=5, timeout=PATIENCE)
+        me.declare("queue", QUEUE, attempts=1000, patience=5, results=30, timeout=PATIENCE)
         me.declare("topic", LARGE, keep="8 MiB, 30 s", copies=3, timeout=PATIENCE)
-        me.declare("queue", DOOMED, attempts=2, patience=5, timeout=PATIENCE)
+        me.declare("queue", DOOMED, attempts=2, patience=5, results=30, timeout=PATIENCE)
+        me.declare("dead letters", DOOMED, keep="2 min", timeout=PATIENCE)
         self.first = me.streams("topic", PATIENCE)[TOPIC].last + 1
 
     def begin(self, load: float) -> None:

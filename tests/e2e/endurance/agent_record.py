@@ -1,4 +1,5 @@
-"""What the agents of agent_load.py were told, and the promises that it has to fit.
+"""What the programs of agent_load.py and defaults_load.py were told, and the promises of
+tools/manual/guarantees.md that it has to fit.
 
 Each event, job, letter and call has a text of its own: its writer, and a number that counts up.
 """
@@ -68,6 +69,46 @@ class DroppingTopic:
                 yield f"{position} came after {before}, with {missed} told as missed"
         yield from (f"the event at {position} has changed" for position, _, data in self.read
                     if self.kept.get(position, data) != data)
+
+
+@dataclasses.dataclass
+class Group:
+    """A consumer group. After a redelivery, it may be told of a gap again."""
+    may_drop: bool
+    kept: set[Mark] = dataclasses.field(default_factory=set)
+    seen: set[Mark] = dataclasses.field(default_factory=set)
+    missed: list[int] = dataclasses.field(default_factory=list)  # of each event that came
+
+    def faults(self) -> Faults:
+        unseen, told = len(self.kept - self.seen), sum(self.missed)
+        if not self.may_drop and (unseen or told):
+            yield f"{unseen} unread events were dropped, and {told} told as missed"
+        elif unseen > told:
+            yield f"{unseen} events never came, but only {told} were reported"
+
+
+@dataclasses.dataclass
+class Declared:
+    """A topic that was live. `kept` has the acknowledged events from after its declaration."""
+    is_declared: bool = False
+    kept: set[Mark] = dataclasses.field(default_factory=set)
+    stored: set[Mark] = dataclasses.field(default_factory=set)
+    unstored: int = 0  # NATS messages for which the gateway knew no stream
+
+    def faults(self) -> Faults:
+        if count := len(self.kept - self.stored) + self.unstored:
+            yield f"{count} events after the declaration were not stored"
+
+
+@dataclasses.dataclass
+class Listings:
+    """Of so many fixed keys, and of one that is always in at least one of its places."""
+    fixed: int
+    found: list[tuple[int, int]] = dataclasses.field(default_factory=list)  # of those two kinds
+
+    def faults(self) -> Faults:
+        yield from (f"a listing shows a state that never existed: {fixed} and {moving} keys"
+                    for fixed, moving in self.found if fixed != self.fixed or moving == 0)
 
 
 @dataclasses.dataclass

@@ -94,6 +94,9 @@ def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
     assert not [*queue((two, 1), (one, 2), (two, 2)),
                 *topic(events, [(1, one)], [], [(1, one), (2, two)]),
                 *agent_record.Calls([one], {one}, {two}).faults(),
+                *agent_record.Group(False, both, both, [0, 0]).faults(),
+                *agent_record.Group(True, both, {two}, [1]).faults(),
+                *agent_record.Listings(9, [(9, 1), (9, 2)]).faults(),
                 *agent_record.Leaders([4, 7], [(4, 0), (7, 4), (7, 7)]).faults()]
     for faults, words in (
             (queue((one, 1)), "never done"),
@@ -106,6 +109,12 @@ def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
             (topic(events, [(1, one), (2, one)]), "at 2, not"),
             (topic({1: one}, [(1, one), (2, one)]), "two positions"),
             (topic({1: two, 2: one}, [(1, two), (2, one)]), "came after"),
+            (agent_record.Group(False, both, {two}, [1]).faults(), "were dropped"),
+            (agent_record.Group(True, both, {two}, [0]).faults(), "only 0 were reported"),
+            (agent_record.Declared(True, both, {one}).faults(), "not stored"),
+            (agent_record.Declared(True, both, both, 1).faults(), "not stored"),
+            (agent_record.Listings(9, [(9, 0)]).faults(), "never existed"),
+            (agent_record.Listings(9, [(8, 1)]).faults(), "never existed"),
             (agent_record.Calls([one, one]).faults(), "served twice"),
             (agent_record.Calls([one], without_receiver={one}).faults(), "had no receiver"),
             (agent_record.Leaders([4, 4]).faults(), "held twice"),
@@ -117,10 +126,15 @@ def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
         assert len(found) == 1 and words in found[0], (words, found)
 
 
+def test_steady_growth_is_noticed(_: Scene) -> None:
+    samples = [{"level": min(10 * n, 150) + n % 3, "leak": 100 + 2 * n} for n in range(40)]
+    assert long_run.growth_of(samples) == ["leak still grows: from 158 to 178"]
+
+
 def test_a_round_of_the_soak_holds(scene: Scene) -> None:
     kinds = "power-cut-all", "stop-leader", "lossy-both-ways"
     soak = scene.run(f"{TREE}/tests/soak", "--build", scene.build, "--hours", 0, "--mode", "raft",
-                     "--kinds", ",".join(kinds), "--json", seconds=500)
+                     "--kinds", ",".join(kinds), "--round-trip-max", 20, "--json", seconds=500)
     assert soak.code == 0, soak.text()
     result = soak.json()["raft"]
     assert set(result["faults"]) == set(kinds) and result["histories"] == 1, result

@@ -27,6 +27,15 @@ NEEDED = (MESSAGE_LOAD, "tests/e2e/consensus/registry-history", *PRELOADED)
 ENDED_KEPT = 300  # programs whose output a failure keeps
 
 
+def growth_of(samples: list[dict[str, int]]) -> list[str]:
+    """What has not levelled off: its peak in the last quarter is above that of the third."""
+    def peak(what: str, quarter: int) -> int:
+        return max(one[what] for one in
+                   samples[len(samples) * (quarter - 1) // 4:len(samples) * quarter // 4])
+    return [f"{what} still grows: from {peak(what, 3)} to {peak(what, 4)}" for what in samples[0]
+            if peak(what, 4) > peak(what, 3) * 1.03 + 8]
+
+
 def add_options(parser: argparse.ArgumentParser, kinds: typing.Iterable[str]) -> None:
     def read_kinds(text: str) -> list[str]:
         for kind in text.split(","):
