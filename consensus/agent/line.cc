@@ -66,8 +66,8 @@ dist_agent_error_t Reply::fail(const std::string& what) const {
     case DIST_REGISTRY_COMPARE_FAILED:
       if (rejection_in(answer()) == machine::Rejection::kOtherCreator) {
         return as(DIST_AGENT_INVALID_ARGUMENT,
-                  "a NATS client has created it, so it keeps that stream's settings; fix: update "
-                  "the stream through NATS, or declare it without settings");
+                  "a NATS client has created it, so agents cannot change or remove it; fix: do "
+                  "that through NATS, or declare it without settings");
       }
       if (rejection_in(answer()) == machine::Rejection::kOverlap) {
         return as(DIST_AGENT_INVALID_ARGUMENT,

@@ -47,7 +47,7 @@ class Barrier : public std::enable_shared_from_this<Barrier> {
       std::from_chars(text.data(), text.data() + text.size(), applied);
       if (text_in(item.key) == kPublisherKeys) {
         needed_ = item.modified.value;
-      } else if (applied < needed_) {
+      } else if (applied < needed_ && item.lease != machine::kNoLease) {
         return list_later();
       }
     }

@@ -402,22 +402,25 @@ dist_agent_error_t publish(Agent& agent, const std::string& topic,
   Route route = agent.routes().known(topic, now);
   if (route == Route::kLive && options.key.empty())
     return send_live(agent, topic, events, now, deadline, written);
-  for (;; route = Route::kUnknown) {
-    if (const auto error =
-            route == Route::kUnknown ? find_route(agent, topic, deadline, route) : DIST_AGENT_OK)
-      return error;
-    if (route == Route::kDurable)
-      return append_to_topic(agent, topic, events, options, deadline, written);
-    if (route == Route::kLive) break;
+  if (route == Route::kUnknown) {
+    if (const auto error = find_route(agent, topic, deadline, route)) return error;
+  }
+  while (route == Route::kIntoStream || route == Route::kIntoQueue) {
     const auto error = append_by_subject(agent, topic, route == Route::kIntoQueue, events, options,
                                          deadline, written);
     // Followers of the subject do not read that stream.
     dist_agent_written_t sent{};
     (void)send_live(agent, topic, events.first(written.count), agent.line().now(), deadline, sent);
-    if (error != DIST_AGENT_NOT_FOUND) return error;
-    agent.routes().set(topic, Route::kUnknown);  // the stream has given up the subject
-    if (written.count > 0) return error;
+    if (error != DIST_AGENT_NOT_FOUND && error != DIST_AGENT_FULL) return error;
+    // The stream may have given up the subject, and a topic may have it now.
+    const std::string why = last_error();
+    const Route tried = route;
+    if (const auto other = find_route(agent, topic, deadline, route);
+        other || route == tried || written.count > 0)
+      return fail(error, why);
   }
+  if (route == Route::kDurable)
+    return append_to_topic(agent, topic, events, options, deadline, written);
   if (options.key.empty())
     return send_live(agent, topic, events, agent.line().now(), deadline, written);
   return fail(DIST_AGENT_NOT_FOUND,

@@ -94,7 +94,7 @@ Answer declare_subjects(State& state, const Request& request, Index index) {
   const Blob before = old == nullptr ? Blob() : old->index.subjects;
   const std::string_view subjects = text_in(subjects_in(request.value));
   const auto declaration = item_in<IndexDeclaration>(request.value);
-  if (declaration.removes || subjects == text_in(before.bytes()))
+  if (declaration.removes || (!subjects.empty() && subjects == text_in(before.bytes())))
     return execute_with_record(state, request, index);
   const bool is_older = declaration.record.revision != 0 && before.size() == 0;
   for (std::string_view rest = subjects; !rest.empty() && !is_older;) {
@@ -106,6 +106,11 @@ Answer declare_subjects(State& state, const Request& request, Index index) {
   if (!can_tell_publishers(state)) return rejected(Rejection::kRegistryFull);
   const Answer answer = execute_with_record(state, request, index);
   if (answer.status != Status::kOk) return answer;
+  if (subjects.empty()) {
+    // It was written for level 7. The gateways will find the stream, and declare it again.
+    tell_publishers(state, {});
+    return answer;
+  }
   // Agents can also publish to the stream under its topic's name.
   std::string names = std::string(subjects).append(" ").append(topic_of(request.key));
   if (names.size() >= RouteChange::kBytesMax) names = ">";

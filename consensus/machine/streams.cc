@@ -362,6 +362,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
     case Kind::kSeek:
       return change(at, [&](Stream& stream) { return seek(stream, request); });
     case Kind::kShortenKeyWindow:
+      if (at->second.index.creator == Creator::kAgent) return {};  // they choose their own windows
       return shorten_key_window(at->second, request.time, now);
     case Kind::kConfigure: {
       const Keep keep = with_settings(at->second.keep, keep_in(request), request.limit);
@@ -378,6 +379,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       RR_CHECK(request.kind == Kind::kRemoveStream);
   }
   if (!request.end.empty()) return remove_follower(at, request.end, now);
+  if (at->second.index.creator == Creator::kGateway) return rejected(Rejection::kOtherCreator);
   remove(at);
   return {};
 }

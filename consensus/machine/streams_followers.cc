@@ -212,14 +212,24 @@ Answer Streams::subscribe(const Request& request) {
   return {.count = as_count(missed)};
 }
 
-// From one stream, or from a pattern and all its topics.
+// From one stream, or from a pattern and all its topics. Only a follower has a pattern, so a group
+// of that name stays.
 Answer Streams::unsubscribe(const Request& request, Nanos now) {
   const bool has_row = find_gap(request.key, request.end) != nullptr;
   take_gap(request.key, request.end);
   Answer answer{.status = has_row ? Status::kOk : Status::kNotFound};
-  for (const Blob& name :
-       has_row ? topics_matching(topic_in(request.key)) : std::vector{Blob(request.key)}) {
+  const std::string_view pattern = has_row ? topic_in(request.key) : "";
+  const bool is_pattern = !is_literal_name(pattern);
+  if (is_pattern) {
+    for (const auto& key : rows_under(tables_, pattern.substr(0, pattern.find_first_of("*>")))) {
+      const auto [topic, follower] = split(key);
+      if (follower == text_in(request.end) && is_literal_name(topic) && matches(pattern, topic))
+        tables_.subscriptions.take(key);
+    }
+  }
+  for (const Blob& name : is_pattern ? topics_matching(pattern) : std::vector{Blob(request.key)}) {
     const auto at = map_.find(name);
+    if (is_pattern && tables_.groups.named(at->second.id, request.end) != nullptr) continue;
     if (at != map_.end() && remove_follower(at, request.end, now).status == Status::kOk)
       answer = {};
   }

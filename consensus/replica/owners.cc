@@ -31,6 +31,26 @@ bool reaches_gateway_group(const machine::State& state, const machine::Request& 
          (request.kind != Kind::kSeek || group->rules.is_follower);
 }
 
+// Removing a follower from a pattern also removes it from the topics that match.
+bool reaches_other_owner(const machine::State& state, const Actor& actor,
+                         const machine::Request& request) {
+  const std::string_view pattern = text_in(request.key);
+  if (request.kind != Kind::kRemoveStream || is_literal_name(pattern)) return false;
+  const std::string prefix =
+      std::string(kFollowerOwnerKeys).append(pattern.substr(0, pattern.find_first_of("*>")));
+  const auto& keys = state.registry.keys().map();
+  for (auto at = keys.lower_bound(bytes_in(prefix));
+       at != keys.end() && text_in(at->first.bytes()).starts_with(prefix); ++at) {
+    const std::string_view names = text_in(at->first.bytes()).substr(kFollowerOwnerKeys.size());
+    const std::string_view stream = names.substr(0, names.find(' '));
+    if (names.substr(names.find(' ') + 1) == text_in(request.end) && is_literal_name(stream) &&
+        matches(pattern.substr(2), stream.substr(2)) &&
+        text_in(at->second.value.bytes()) != actor.name())
+      return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Ownership check_owner(const machine::State& state, const Actor& actor,
@@ -49,6 +69,7 @@ Ownership check_owner(const machine::State& state, const Actor& actor,
     return state.registry.leases().find(request.lease) == nullptr ? kAbsent : by_owner;
   }
   if (reaches_gateway_group(state, request)) return actor.scope == Scope::kAll ? kAllowed : kDenied;
+  if (actor.scope == Scope::kOwn && reaches_other_owner(state, actor, request)) return kDenied;
   if (has_follower(state, request.key, request.end)) {
     // One from before the rules belongs to the first user who reads with it.
     return owner == nullptr && request.kind != Kind::kRemoveStream ? kUnowned : by_owner;

@@ -231,7 +231,10 @@ std::string describe_group_limits() {
 }
 
 std::string describe_full(const machine::Streams& streams, const machine::Request& request) {
-  const machine::Stream* const stream = streams.find(request.key);
+  const auto capture =
+      request.kind == Kind::kPost ? streams.find_capture(request.key) : streams.map().end();
+  const machine::Stream* const stream =
+      capture != streams.map().end() ? &capture->second : streams.find(request.key);
   if (stream == nullptr && streams.map().size() < machine::kStreamsMax) {
     return absl::StrCat("more than ", machine::kStreamFollowersMax,
                         " named followers wait for it; fix: remove some of them");

@@ -26,14 +26,20 @@ void Store::erase(StreamId stream, machine::PositionRange range, std::uint64_t f
   }
 }
 
-// False: the file has to wait.
+// False: all files have to wait.
 bool Store::erase_next() {
-  const auto [key, first_kept] = *to_erase_.begin();
-  const Place place = place_of(key.first, key.second);
-  if (!place->second.unwritten.empty() || !rewrite(place, first_kept)) return false;
-  to_erase_.erase(key);
-  if (place->second.entries == 0 && !place->second.is_doubtful) remove(place);
-  return true;
+  for (auto at = to_erase_.begin(); at != to_erase_.end(); ++at) {
+    const auto [key, first_kept] = *at;
+    const Place place = place_of(key.first, key.second);
+    if (!place->second.unwritten.empty()) return false;  // the disk is full
+    if (rewrite(place, first_kept)) {
+      to_erase_.erase(key);
+      if (place->second.entries == 0 && !place->second.is_doubtful) remove(place);
+      return true;
+    }
+    if (!has_load_failed_) break;
+  }
+  return false;
 }
 
 // Fillers bridge a few deleted entries. Else a repair would make a file for each run of kept ones.

@@ -131,10 +131,10 @@ def test_a_stream_begins_anew_with_its_topic(scene: Scene) -> None:
         state = wire.api("STREAM.INFO.S")["state"]
         assert (state["first_seq"], state["messages"]) == (1, len(events)), state
 
+    as_agent(scene, "me.topic('S', keep='1 MiB')")
     make(wire, "S")
     as_agent(scene, "me.publish('S', *'abc')")
     check("abc")
-    assert wire.api("STREAM.PURGE.S")["success"]
     for events in ("de", "fghi"):  # fewer than before, and more
         renew(events)
         check(events)

@@ -212,6 +212,9 @@ TEST_P(FollowerRetention, ANewTopicKeepsItsEventsForThePatternsAbsentFollower) {
   remove("t/talk.2");
   EXPECT_EQ(run("talk.*"), (Seen{stored, 5}));
 
+  declare(machine::kUsualTopic, "t/talk.3");
+  publish(1, "talk.3");
+  remove("t/talk.3");
   ASSERT_TRUE(consensus::is_ok(world_.cluster.told(
       1, {.kind = Kind::kRemoveStream, .key = bytes_in("t/talk.*"), .end = bytes_in("audit")})));
   declare(machine::kUsualTopic, "t/talk.3");

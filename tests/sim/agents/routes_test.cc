@@ -40,10 +40,11 @@ class Routes : public testing::TestWithParam<int> {
     return world_.now() - begun_at;
   }
   // As a gateway does.
-  machine::Answer create(const std::string& stream, std::string_view subjects) {
+  machine::Answer create(const std::string& stream, std::string_view subjects,
+                         bool removes = false) {
     const machine::Keep keep = stream[0] == 'q' ? machine::kUsualQueue : machine::Keep{};
     Buffer value;
-    machine::append_item(machine::IndexDeclaration{.keep = keep}, value);
+    machine::append_item(machine::IndexDeclaration{.removes = removes, .keep = keep}, value);
     append_bytes(bytes_in(subjects), value);
     const Reply reply = owner_.line().ask(
         {.request = {.kind = Kind::kIndex, .key = bytes_in(stream), .value = value}},
@@ -111,9 +112,13 @@ TEST_P(Routes, AStreamStoresTheEventsOnItsSubjectsUntilItIsRemoved) {
   EXPECT_EQ(publish("work.x.y"), 0U);
   EXPECT_EQ(stored_in("t/ORDERS"), 2U);
   EXPECT_EQ(stored_in("q/WORK"), 1U);
-  ASSERT_TRUE(consensus::is_ok(world_.cluster.told(1, machine::remove_stream("t/ORDERS"))));
+  EXPECT_EQ(rejection_in(world_.cluster.told(1, machine::remove_stream("t/ORDERS")).answer),
+            machine::Rejection::kOtherCreator);
+  ASSERT_EQ(create("t/ORDERS", "", true).status, machine::Status::kOk);
   EXPECT_EQ(publish("orders.new"), 0U);
   EXPECT_EQ(error_, DIST_AGENT_OK);
+  declare("orders.old.x");
+  EXPECT_EQ(publish("orders.old.x"), 1U);
 }
 
 TEST_P(Routes, ASubjectHasOneStream) {

@@ -248,6 +248,20 @@ TEST_F(Owners, OnlyItsOwnerChangesAFollowerOrGroup) {
   EXPECT_EQ(denials(ann_, "t/orders", "archive"), 6);
 }
 
+TEST_F(Owners, LeavingAPatternRemovesNoGroupAndNoFollowerOfAnotherUser) {
+  driven_.apply(raise_level(kLevelKnown.value));
+  const auto subscribe = [&](std::string_view name) {
+    Request request = seek("t/*", name, 1);
+    request.flags |= kOfRange;
+    return run(bob_, request);
+  };
+  ASSERT_TRUE(run(ann_, seek("t/orders", "audit", 1)) && subscribe("audit"));
+  EXPECT_EQ(check(bob_, about(Kind::kRemoveStream, "t/*", "audit")), Ownership::kDenied);
+  ASSERT_TRUE(run(ann_, group_of("t/orders", "billing")) && subscribe("billing"));
+  EXPECT_TRUE(run(root_, about(Kind::kRemoveStream, "t/*", "billing")));
+  EXPECT_EQ(state().streams.tables().groups.map().size(), 1U);
+}
+
 TEST_F(Owners, PublishingTheTopicOrServingTheNameLiftsTheCheck) {
   ASSERT_TRUE(run(ann_, seek("t/orders", "audit", 1)) &&
               run(ann_, group_of("t/orders", "billing")));

@@ -30,7 +30,7 @@ class JetStream final : private agent::RouteLease::Holder {
   // Tells the waiting pulls that they have to ask another gateway.
   void dismiss(std::string_view status);
   // Before the gateway ends, so that no declaration waits for it.
-  void leave() { route_lease_.stop(); }
+  void leave();
   // When a majority of the cluster has last answered. 0: never.
   Nanos answered_at() const { return answered_at_; }
 

@@ -131,6 +131,11 @@ void JetStream::on_renewed() {
   unsure_bytes_ = 0;
 }
 
+void JetStream::leave() {
+  line_.count(host::Loss::kFailedPublishes, unsure_.size());
+  route_lease_.stop();
+}
+
 void JetStream::on_unsure(Letter letter) {
   if (stream_for(letter.message.subject) != nullptr) return publish({.letter = std::move(letter)});
   if (line_.now() < route_lease_.valid_until()) return;

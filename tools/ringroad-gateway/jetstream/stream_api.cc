@@ -207,6 +207,11 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
     if (!stream.is_bucket() && !may.allow(Right::kFollow, subject)) {
       co_return Refusal{403, 10003, cat("/rights does not let this client follow ", subject)};
     }
+    // Such a stream can make the publishes of others fail.
+    if (!stream.is_bucket() && (stream.is_queue() || settings.discards_new || settings.is_sealed) &&
+        !may.allow(stream.write_right(), subject)) {
+      co_return Refusal{403, 10003, cat("/rights does not let this client write to ", subject)};
+    }
     const auto overlaps = [&](const std::string& one) { return overlap(subject, one); };
     for (const auto& [name, other] : streams_) {
       if (name != settings.name && std::ranges::any_of(other->settings.subjects, overlaps)) {
