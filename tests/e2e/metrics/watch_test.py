@@ -25,7 +25,7 @@ FAIL_A_JOB = """import contextlib, ringroad
 with ringroad.Agent("ben", 1, timeout=60) as me, contextlib.suppress(ringroad.Failed):
     me.declare("queue", "doomed", attempts=1, timeout=60)
     me.serve("doomed", timeout=60)(lambda job: 1 / 0)
-    me.result("doomed", me.submit("doomed", timeout=60), timeout=60)"""
+    me.result("doomed", me.submit("doomed", "job", timeout=60), timeout=60)"""
 
 
 def write_at_node_3(cluster: Watched, rate: int) -> harness.Program:

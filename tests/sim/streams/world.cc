@@ -74,8 +74,7 @@ class World {
       if (variant_ == Variant::kZones && one_in(5)) change_zone(some_of(members_));
     }
     for (const std::string_view name : machine::kIndexedNames) {
-      while (has_indexed_streams && latest_index().find(machine::bytes_of(name)) != nullptr)
-        cluster_.told(witness_, machine::remove_stream(name));
+      if (has_indexed_streams) remove_as_either_creator(name);
     }
     check_end();
     check_comparison();
@@ -201,6 +200,14 @@ class World {
         tally_["indexed entries checked"] +=
             machine::check_index(cluster_.any(id.value).machine().state(), name);
       }
+    }
+  }
+
+  void remove_as_either_creator(std::string_view name) {
+    for (int tries = 0; latest_index().find(machine::bytes_of(name)) != nullptr; ++tries) {
+      require(tries < 20, "nobody can remove ", std::string(name));
+      cluster_.told(witness_, machine::index_of(name, {.removes = true}));
+      cluster_.told(witness_, machine::remove_stream(name));
     }
   }
 
