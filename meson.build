@@ -2,19 +2,27 @@ project('ringroad', 'cpp', 'c',
   version: '0.6.0',
   meson_version: '>=1.0',
   license: 'Apache-2.0',
-  default_options: ['cpp_std=c++20', 'c_std=c11', 'warning_level=3',
+  default_options: ['warning_level=3',
                     'buildtype=debugoptimized', 'optimization=2', 'b_ndebug=false',
                     # Compiles a target's sources together. The templates of JSON, asio and CLI11
                     # cost each unit 5 to 12 s, which is more than most sources do.
                     'unity=on', 'unity_size=200'])
 
 cxx = meson.get_compiler('cpp')
+if not cxx.version().version_compare(cxx.get_id() == 'gcc' ? '>=16' : '>=22')
+  error('Ringroad needs GCC 16 or clang 22, and this is', cxx.get_id(), cxx.version() + ';',
+        'fix: put it first on PATH, or set CC and CXX, and use a new build directory')
+endif
+# As arguments, because Debian 12's meson does not know these values of cpp_std and c_std.
+add_project_arguments('-std=c++23', language: 'cpp')
+add_project_arguments('-std=c23', language: 'c')
 
 # Baseline: every x86-64 since 2009. Wider kernels are compiled apart and picked at run time.
 add_project_arguments('-march=x86-64-v2', language: ['c', 'cpp'])
 add_project_arguments(cxx.get_supported_arguments(
   '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wimplicit-fallthrough', '-Wundef',
-  '-Wno-missing-field-initializers'), language: 'cpp')
+  '-Wno-missing-field-initializers',
+  '-Wno-cpp'), language: 'cpp')  # Debian's Abseil includes <ciso646>, which has a #warning
 
 # Lines and functions for backtraces and profiles. Variables cost a third of the compile time.
 if get_option('debug')
@@ -32,10 +40,7 @@ if cxx.get_id() == 'gcc'
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
   # gcc collects its garbage from 128 MB on, which costs a unit a tenth of its time. In KB:
   add_project_arguments('--param=ggc-min-heapsize=1048576', language: 'cpp')
-endif
-
-if cxx.get_id() == 'gcc' and cxx.version().version_compare('>=13')
-  # It finds these in inlined code of libstdc++, where they are false. gcc 12 still looks for them.
+  # It finds these in inlined code of libstdc++, where they are false.
   add_project_arguments('-Wno-maybe-uninitialized', '-Wno-stringop-overflow',
     '-Wno-free-nonheap-object', language: 'cpp')
 endif
@@ -61,10 +66,6 @@ elif get_option('sanitize') == 'thread'
 else
   sanitize_args = []
 endif
-if get_option('sanitize') != 'none' and cxx.get_id() == 'gcc'
-  # gcc 12 sees uninitialised reads in instrumented libstdc++ (<regex>) that are not there.
-  add_project_arguments('-Wno-maybe-uninitialized', language: 'cpp')
-endif
 if get_option('lto')
   sanitize_args += ['-flto=auto']
 endif
@@ -81,6 +82,8 @@ hot_options = get_option('optimization') == '0' ? ['optimization=1'] : []
 cold_options = get_option('optimization') in ['2', '3'] ? ['optimization=1'] : []
 add_project_arguments(sanitize_args, language: ['c', 'cpp'])
 add_project_link_arguments(sanitize_args, language: ['c', 'cpp'])
+# Packages and `deploy --hosts` put the compiler's libstdc++ there, since Debian's is too old.
+add_project_link_arguments('-Wl,-rpath,$ORIGIN/../lib/ringroad', language: ['c', 'cpp'])
 
 # For code that makes many of the registry's requests. gcc would clear each by `rep stos`, which
 # takes longer to start than to decode one.

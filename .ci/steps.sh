@@ -10,7 +10,7 @@ step_seconds_max=3600  # on 2 CPUs with empty caches; split a step that gets nea
 # ---- the gate ----
 
 step_format() {
-  git ls-files -z -- '*.h' '*.hpp' '*.cc' '*.c' | xargs -0 clang-format-19 --dry-run -Werror
+  git ls-files -z -- '*.h' '*.hpp' '*.cc' '*.c' | xargs -0 clang-format-22 --dry-run -Werror
 }
 
 # scripts_of SUFFIX INTERPRETER: the files with that suffix, and those with a line that starts it.
@@ -58,12 +58,12 @@ step_vm() {
 
 # meson uses ccache by itself only where it chooses the compiler. Gold links in a third of the time.
 with_clang() {
-  CC='ccache clang-19' CXX='ccache clang++-19' CC_LD=gold CXX_LD=gold "$@"
+  CC='ccache clang-22' CXX='ccache clang++-22' CC_LD=gold CXX_LD=gold "$@"
 }
 
 # With AddressSanitizer and UndefinedBehaviorSanitizer.
 run_sanitized() {
-  RINGROAD_SANITIZER_RUNTIME=$(clang-19 -print-file-name=libclang_rt.asan-x86_64.so) \
+  RINGROAD_SANITIZER_RUNTIME=$(clang-22 -print-file-name=libclang_rt.asan-x86_64.so) \
     with_clang run_tests -Dwerror=true --sanitize address -Doptimization=0 "$@"
 }
 

@@ -4,7 +4,7 @@ rpc_schema_text = custom_target('rpc_schema_text',
   command: [find_program('python3'), files('../dataplane/config/embed_text.py'), '@INPUT@',
             '@OUTPUT@', 'kRpcSchemaText'])
 
-# gcc 12 takes the frames of asio's coroutines, allocated and freed by asio's own pair of operators,
+# gcc takes the frames of asio's coroutines, allocated and freed by asio's own pair of operators,
 # for mismatched ones as soon as it inlines one of the two.
 coroutine_args = cxx.get_id() == 'gcc' ? ['-Wno-mismatched-new-delete'] : []
 

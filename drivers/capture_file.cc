@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <bit>
 #include <cstdint>
 #include <optional>
 
@@ -22,7 +23,7 @@ std::optional<std::uint32_t> link_type_of(int file) {
     const auto word = [&](off_t at) -> std::uint32_t {
       std::uint32_t value = 0;
       if (::pread(file, &value, sizeof value, at) != sizeof value) return 0;
-      return is_swapped ? __builtin_bswap32(value) : value;
+      return is_swapped ? std::byteswap(value) : value;
     };
     if (word(0) >> 16 == kPcap) return word(20) & 0xffff;
     if (word(0) != kSection || word(8) != kByteOrder) continue;

@@ -61,7 +61,7 @@ class Blob {
         Head{.size_bytes = static_cast<std::uint32_t>(bytes)};
   }
 
-  // Not inlined: gcc 12 would warn of a use after free where two holders end together.
+  // Not inlined: gcc would warn of a use after free where two holders end together.
   [[gnu::noinline]] static void release(Head* head) { ::operator delete(head); }
 
   Head* head_ = nullptr;

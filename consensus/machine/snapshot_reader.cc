@@ -31,10 +31,7 @@ bool SnapshotReader::feed(Bytes bytes) {
   if (is_bad_) return false;
   // A record that came in pieces is put together; one that is whole is read where it is.
   const bool is_pieced = !pending_.empty();
-  if (is_pieced) {  // gcc 14 warns of insert() here, wrongly
-    pending_.resize(pending_.size() + bytes.size());
-    std::ranges::copy(bytes, std::span(pending_).last(bytes.size()).begin());
-  }
+  if (is_pieced) pending_.append_range(bytes);
   Bytes rest = is_pieced ? Bytes(pending_) : bytes;
   for (;;) {
     const Taken taken = section_ == Section::kEnd ? (rest.empty() ? Taken::kNeedsMore : Taken::kBad)

@@ -22,6 +22,8 @@ agent_lib = static_library('ringroad_agent',
 # Sanitizers and coverage are found in the program that loads a library.
 is_instrumented = get_option('sanitize') != 'none' or get_option('fuzz')
 shared_library_options = is_instrumented ? ['b_lundef=false'] : []
+# The program that loads libringroad, such as Python, may have loaded an older libstdc++.
+runtime_arguments = is_instrumented ? [] : ['-static-libstdc++']
 
 # Hidden visibility, the functions of the installed headers and nothing else. What it shares with
 # the dataplane is compiled in, so that it needs no Abseil.
@@ -32,7 +34,8 @@ client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket
   include_directories: root_inc, dependencies: [base_dep, threads_dep],
   override_options: shared_library_options,
   gnu_symbol_visibility: 'hidden',
-  link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'exports.map',
+  link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map',
+              runtime_arguments],
   link_depends: 'exports.map', version: meson.project_version(), soversion: '0', install: true)
 client_dep = declare_dependency(link_with: client, include_directories: root_inc)
 install_headers('dist_net.h', 'dist_registry.h', 'load_balancer.h', 'service_discovery.h',

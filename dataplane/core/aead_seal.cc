@@ -1,6 +1,7 @@
 #include "dataplane/core/aead_seal.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <utility>
 
@@ -125,7 +126,7 @@ void AeadSeal::derive(Key& key, const KeyName& name, const LinkSecret& secret, b
 
 AeadNonce AeadSeal::nonce_of(const Key& key, std::uint64_t packet_number) {
   // In the two words that a nonce is returned in: a store across both would stall their loads.
-  const std::uint64_t number = __builtin_bswap64(packet_number);
+  const std::uint64_t number = std::byteswap(packet_number);
   AeadNonce nonce;
   store_le(nonce.data(), load_le<std::uint64_t>(key.iv.data()) ^ number << 32);
   store_le(&nonce[8],

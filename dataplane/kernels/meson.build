@@ -7,9 +7,7 @@ avx2_pclmul_lib = static_library('ringroad_kernels_avx2_pclmul', 'avx2.cc',
 wide_args = pclmul_args + '-mvpclmulqdq'
 avx2_lib = static_library('ringroad_kernels_avx2', 'avx2.cc', cpp_args: wide_args,
   override_options: hot_options, dependencies: [base_dep])
-# gcc 12 takes the undefined halves in its own intrinsics for uninitialised variables.
-avx512_args = wide_args + ['-mavx512f', '-mavx512bw', '-mavx512vl'] + \
-  cxx.get_supported_arguments('-Wno-maybe-uninitialized', '-Wno-uninitialized')
+avx512_args = wide_args + ['-mavx512f', '-mavx512bw', '-mavx512vl']
 avx512_lib = static_library('ringroad_kernels_avx512', 'avx512.cc', cpp_args: avx512_args,
   override_options: hot_options, dependencies: [base_dep])
 kernels_lib = static_library('ringroad_kernels',

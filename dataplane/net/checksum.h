@@ -36,7 +36,7 @@ namespace ringroad {
 
 // Adds one 16-bit field given in host order.
 [[nodiscard]] inline std::uint64_t checksum_add(std::uint64_t sum, std::uint16_t field) {
-  return sum + (std::endian::native == std::endian::big ? field : byte_swap(field));
+  return sum + (std::endian::native == std::endian::big ? field : std::byteswap(field));
 }
 
 // Folds and complements: the value to store with store_be. 0 when the summed bytes held a checksum
@@ -47,7 +47,7 @@ namespace ringroad {
   sum = (sum & 0xffff) + (sum >> 16);
   sum = (sum & 0xffff) + (sum >> 16);
   const auto folded = static_cast<std::uint16_t>(~sum);
-  return std::endian::native == std::endian::big ? folded : byte_swap(folded);
+  return std::endian::native == std::endian::big ? folded : std::byteswap(folded);
 }
 
 // Brought to 16 bits.

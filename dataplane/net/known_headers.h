@@ -6,6 +6,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -93,7 +94,7 @@ class KnownHeaders {
     std::memcpy(words.data(), packet.data(), kBytes);
     words[2] &= kAllButFirst;
     words[3] &= kAllButFirst;
-    words[4] &= byte_swap(kAllButFirst);
+    words[4] &= std::byteswap(kAllButFirst);
     return words;
   }
 

@@ -10,7 +10,7 @@ from harness import TREE, Scene, Skip
 WANTED = os.path.join(TREE, "tests", "e2e", "npm", "package.json")
 INSTALLED = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                          "ringroad", "npm")
-NODE_RELEASE_LEAST = 20
+NODE_RELEASE_LEAST = 26
 
 
 def offer_npm_packages(scene: Scene, *scripts: str) -> str:
@@ -18,7 +18,7 @@ def offer_npm_packages(scene: Scene, *scripts: str) -> str:
     import the packages. `scripts` are copied there, since Node.js looks beside the script."""
     node = shutil.which("node")
     if node is None:
-        raise Skip("there is no Node.js; fix: apt-get install npm && tools/setup --tests")
+        raise Skip("there is no Node.js; fix: install Node.js 26, and run tools/setup --tests")
     release = subprocess.run([node, "--version"], capture_output=True, text=True, check=True).stdout
     if int(release.lstrip("v").split(".")[0]) < NODE_RELEASE_LEAST:
         raise Skip(f"the packages of npm need Node.js {NODE_RELEASE_LEAST}, not {release.strip()}")

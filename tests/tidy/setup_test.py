@@ -68,7 +68,7 @@ def on_system(program: str, *options: str, without: str = "", **stand_ins: str) 
         for name, body in bodies.items():
             if name != without:
                 script(folder, name, body + "\n")
-        for name in "bash chmod dirname dpkg grep mktemp rm touch uname".split():
+        for name in "bash chmod dirname dpkg grep mktemp realpath rm touch uname".split():
             if name not in bodies:
                 os.symlink(shutil.which(name), f"{folder}/{name}")
         run = subprocess.run([os.path.join(os.path.dirname(SETUP), program), *options], text=True,
@@ -85,6 +85,12 @@ def test_setup_refuses_other_systems() -> None:
                          ({"uname": "echo aarch64"}, "needs an x86-64 CPU")):
         code, said = on_system("setup", **system)
         assert code == 3 and text in said, (system, code, said)
+
+
+def test_setup_refuses_an_older_or_missing_compiler() -> None:
+    for compiler in ({"c++": "echo 'COLLECT_GCC=c++'; echo 'gcc version 15.2.0'"}, {}):
+        code, said = on_system("setup", getconf="echo glibc 2.36", **compiler)
+        assert code == 4 and "needs GCC 16" in said and "fix: " in said, (compiler, code, said)
 
 
 def test_quickstart_says_why_it_cannot_fall_back() -> None:

@@ -76,26 +76,29 @@ def qemu():
             "-L", f"{root}/usr/share/qemu", "-L", f"{root}/usr/share/seabios"]
 
 
-def build_packages(release, build, target, tree=manual.TREE):
-    """Builds a tree's Debian packages for that release into the folder `target`."""
+def build_packages(release, build, target):
+    """Builds this tree's Debian packages for that release into the folder `target`."""
     if release == host_release():
-        call(tree / "tools/package", "--build-dir", build, "--output", target)
-        return
+        call(manual.TREE / "tools/package", "--build-dir", build, "--output", target)
+    else:
+        build_packages_in_root(release, manual.TREE, target, "tools/package")
+
+
+def build_packages_in_root(release, tree, target, command):
     script = ("tools/setup --cards && apt-get install -y --no-install-recommends debhelper "
-              "help2man && tools/package")
+              f"help2man && {command}")
     call(tree / "tools/dev/in_debian", release, "bash", "-c", script)
     shutil.copytree(f"{CACHE}/debian-{release}/builds{tree}/build-package/packages", target)
 
 
 def released_packages(release, commit):
-    """The packages of a released commit, which its own tools/package builds."""
+    """The packages of a released commit, which its own tools/package builds with Debian's GCC."""
     def fill(folder):
         tree = folder / "tree"
         call("git", "clone", "--quiet", "--no-checkout", manual.TREE, tree)
         call("git", "-C", tree, "checkout", "--quiet", commit)
-        if release == host_release():
-            call("meson", "setup", "--prefix=/usr", "-Dtests=false", "build", cwd=tree)
-        build_packages(release, tree / "build", folder / "packages", tree)
+        build_packages_in_root(release, tree, folder / "packages",
+                               "PATH=/usr/bin:/usr/sbin tools/package")
         shutil.rmtree(tree)
     return cached(f"released{release}", commit, fill) / "packages"
 

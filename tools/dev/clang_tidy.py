@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy-19 over the sources of a build directory, several at a time.
+"""Runs clang-tidy-22 over the sources of a build directory, several at a time.
 
 Sources that are compiled together are checked together, and named by the first of them. Headers
 are seen through the sources that include them. What passed is checked again only when a source, a
@@ -23,7 +23,7 @@ import time
 import typing
 
 ROOT = str(pathlib.Path(__file__).resolve().parents[2])
-CLANG_TIDY = "clang-tidy-19"
+CLANG_TIDY = "clang-tidy-22"
 BASE_FILE = pathlib.Path(ROOT, ".ci", "clang-tidy-base")
 PASSED = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                       "ringroad", "clang-tidy")

@@ -44,7 +44,7 @@ def add_report(lcov: str, files: list[pathlib.Path], coverage: Coverage) -> None
                 line = (path, int(number))
                 coverage.is_reached[line] = count != "0" or coverage.is_reached.get(line, False)
             starts = re.findall(r"^FN:(\d+),(?:.*[:;])?(.*)", part, re.M)
-            names = output_of("llvm-cxxfilt-19", "--no-params",
+            names = output_of("llvm-cxxfilt-22", "--no-params",
                               text="".join(f"{symbol}\n" for _, symbol in starts))
             coverage.functions.update((short_name(function), (path, int(number))) for
                                       (number, _), function in zip(starts, names.splitlines()))
@@ -78,8 +78,8 @@ def lines_of(functions: set[str], coverage: Coverage) -> set[Line]:
 
 def lcov_of(executable: str) -> str:
     merged = executable + ".profdata"
-    output_of("llvm-profdata-19", "merge", "-o", merged, profile_of(executable))
-    return output_of("llvm-cov-19", "export", "-format=lcov", "-skip-branches",
+    output_of("llvm-profdata-22", "merge", "-o", merged, profile_of(executable))
+    return output_of("llvm-cov-22", "export", "-format=lcov", "-skip-branches",
                      "-ignore-filename-regex=^/usr/", f"-instr-profile={merged}", executable)
 
 

@@ -4,6 +4,7 @@ import functools
 import glob
 import json
 import os
+import re
 import shlex
 import subprocess
 
@@ -164,12 +165,16 @@ class HostFiles:
     @functools.cached_property
     def _programs(self) -> dict[str, File]:
         files = dict(FILES)
-        # The programs of the tarball need its libraries, in ../lib as seen from each of them.
-        for path in glob.glob(f"{glob.escape(self.build)}/../lib/ringroad/**", recursive=True):
-            if IS_INSTALLED and os.path.isfile(path):
+        # The programs look for their bundled libraries in ../lib, as seen from each of them.
+        if IS_INSTALLED:
+            for path in glob.glob(f"{glob.escape(self.build)}/../lib/ringroad/*"):
                 name = os.path.relpath(path, f"{self.build}/..")
                 files[name], files[FILES[LIBRARY][3:]] = f"../{name}", FILES[LIBRARY]
-        return {f"programs/{name}": File(_read(f"{self.build}/{local}"), 0o755)
+        loaded = subprocess.run(["ldd", f"{self.build}/{programs.DATAPLANE}"], capture_output=True,
+                                text=True, check=False).stdout
+        for path in re.findall(r"libstdc\+\+\.so\.6 => (/.*) \(", loaded):
+            files["lib/ringroad/libstdc++.so.6"] = path
+        return {f"programs/{name}": File(_read(os.path.join(self.build, local)), 0o755)
                 for name, local in files.items()}
 
     def _files_to_run(self, host: Host) -> dict[str, File]:

@@ -20,9 +20,11 @@ def test_installed_programs_need_only_glibc_2_34_and_openssl_3_0(scene: harness.
     assert not found, f"{found}; fix: avoid these, as dataplane/system/epoll_wait.h does"
 
 
-def test_a_newer_symbol_is_found(_scene: harness.Scene) -> None:
-    library = elf.output("g++", "-print-file-name=libstdc++.so").strip()
-    assert elf.too_new(pathlib.Path(library)) == ["arc4random@GLIBC_2.36"]
+def test_a_newer_symbol_is_found(scene: harness.Scene) -> None:
+    source, program = pathlib.Path(scene.path("new.c")), pathlib.Path(scene.path("new"))
+    source.write_text("#include <stdlib.h>\nint main(void) { return (int)arc4random(); }\n")
+    elf.output("cc", source, "-o", program)
+    assert elf.too_new(program) == ["arc4random@GLIBC_2.36"]
 
 
 if __name__ == "__main__":

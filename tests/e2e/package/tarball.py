@@ -127,7 +127,7 @@ def test_each_library_is_the_archives_own_and_has_a_licence(scene: harness.Scene
     for driver in top.glob("lib/ringroad/librte_*"):
         name = driver.name.split(".")[0].replace("_", "-")
         assert list(licences.glob(f"{name}*.copyright")), name
-    for name in ("libstdc++6.copyright", "libasio-dev.copyright", "common-licenses/LGPL-2.1"):
+    for name in ("../copyright.libstdc++", "libasio-dev.copyright", "common-licenses/LGPL-2.1"):
         assert (licences / name).stat().st_size, name
     assert "Apache License" in (top / "LICENSE").read_text()
 

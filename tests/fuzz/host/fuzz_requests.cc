@@ -82,8 +82,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     } else if (Kind{piece.front()} == Kind::kSetRights && count % 2 == 1) {
       send_rights(program.get(), piece.subspan(1));
     } else {
-      std::vector<std::uint8_t> message(sizeof(Header) - 1);
-      message.insert(message.end(), piece.begin(), piece.end());
+      std::vector<std::uint8_t> message(sizeof(Header) - 1 + piece.size());
+      std::ranges::copy(piece, message.begin() + sizeof(Header) - 1);
       const Header header{Kind{piece.front()}, static_cast<std::uint32_t>(message.size())};
       std::memcpy(message.data(), &header, sizeof header);
       // The input has a version's distance from ours, so that the seeds stay valid.

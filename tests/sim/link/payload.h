@@ -63,7 +63,7 @@ class Payload {
     fill(begin, length, id);
     if (id % 4 != 0) return;
     const std::size_t first = id / 4 % (length + std::size_t{1});
-    // Without the minimum, gcc 12 warns of a size that cannot occur.
+    // Without the minimum, gcc warns of a size that cannot occur.
     const std::size_t rest = length - std::min<std::size_t>(first, length);
     // std::rotate would swap single bytes.
     const std::vector<std::byte> front(begin, begin + first);

@@ -48,13 +48,6 @@ TEST(ByteOrder, BytesLieWhereTheOrderSays) {
   EXPECT_EQ(load_be<std::uint16_t>(bytes.data() + 1), 0x0102u);
 }
 
-TEST(ByteOrder, SwapsEveryWidth) {
-  EXPECT_EQ(byte_swap<std::uint8_t>(0x12), 0x12);
-  EXPECT_EQ(byte_swap<std::uint16_t>(0x1234), 0x3412);
-  EXPECT_EQ(byte_swap<std::uint32_t>(0x12345678u), 0x78563412u);
-  EXPECT_EQ(byte_swap<std::uint64_t>(0x0123456789abcdefu), 0xefcdab8967452301u);
-}
-
 TEST(Prng, ASeedReplaysARun) {
   Prng a{42}, b{42}, c{43};
   bool differs = false;

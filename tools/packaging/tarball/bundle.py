@@ -19,6 +19,7 @@ from elf import output
 Path = pathlib.Path
 PUBLIC, PRIVATE = "lib/x86_64-linux-gnu", "lib/ringroad"
 DRIVERS = "libringroad-drivers.so"  # hugepages/bundled_drivers.h looks for it
+RUNTIME = "libstdc++.so.6"  # the compiler's, which is in no package
 # Ringroad uses no accelerators. vdev_netvsc would take over the interfaces of a Hyper-V guest.
 DRIVER_NAMES = r"librte_(bus_|mempool_|net_(?!vdev_netvsc))\w+\.so\.\d+"
 # Packages of headers and static libraries, whose code is inside the programs.
@@ -50,9 +51,9 @@ def replace_once(library: Path, old: bytes, new: bytes) -> None:
 
 
 def lower_libstdcxx(library: Path) -> None:
-    """The programs need a newer libstdc++ than some hosts have. Debian's needs glibc 2.36, but only
-    for arc4random, which libbsd has too. patchelf leaves the library's demand for that version, so
-    its name and the ELF hash of that name are replaced."""
+    """A libstdc++ that was built on Debian 12 needs glibc 2.36, but only for arc4random, which
+    libbsd has too. patchelf leaves the library's demand for that version, so its name and the ELF
+    hash of that name are replaced."""
     replace_once(library, b"GLIBC_2.36\0", b"GLIBC_2.34\0")
     replace_once(library, struct.pack("<I", 0x069691B6), struct.pack("<I", 0x069691B4))
     output("patchelf", "--clear-symbol-version", "arc4random", library)
@@ -67,7 +68,7 @@ def forget_driver_folder(eal: Path) -> None:
 
 
 def add_libraries(top: Path) -> list[Path]:
-    """Returns the files of this system that were copied."""
+    """Returns the files of this system's packages that were copied."""
     own = [path for path in top.rglob("*") if elf.is_elf(path)]
     drivers = {path.name: path for path in sorted(driver_folder().iterdir())
                if re.fullmatch(DRIVER_NAMES, path.name)}
@@ -76,7 +77,9 @@ def add_libraries(top: Path) -> list[Path]:
     private.mkdir()
     for name, path in libraries.items():
         shutil.copyfile(path, private / name)
-    lower_libstdcxx(private / "libstdc++.so.6")
+    output("strip", "--strip-unneeded", private / RUNTIME)
+    if elf.too_new(private / RUNTIME):
+        lower_libstdcxx(private / RUNTIME)
     forget_driver_folder(next(private.glob("librte_eal.so.*")))
     # The loader loads the drivers with the program. The EAL's option -d would refuse a folder
     # below one that all users may write, such as /tmp.
@@ -91,7 +94,7 @@ def add_libraries(top: Path) -> list[Path]:
             for folder in (PRIVATE, PUBLIC)), path)
     for path in private.iterdir():
         output("patchelf", "--set-rpath", "$ORIGIN", path)
-    return list(libraries.values())
+    return [path for name, path in libraries.items() if name != RUNTIME]
 
 
 def packages_of(files: list[Path]) -> set[str]:
@@ -116,8 +119,10 @@ def add_licences(top: Path, packages: set[str]) -> None:
         "The libraries in lib/ringroad, and some code inside the programs, come from these\n"
         "packages of Debian 12. PACKAGE.copyright has each licence. The texts that those files\n"
         "refer to are in common-licenses. `apt-get source SOURCE=VERSION` fetches the sources.\n"
-        "Each library has a new search path. libstdc++ takes arc4random from libbsd instead of\n"
-        "glibc, and librte_eal has no default directory for drivers.\n\n"
+        "Each library has a new search path, and librte_eal has no default directory for drivers.\n"
+        f"libstdc++ is that of GCC {output('c++', '-dumpfullversion').strip()}, with its licence in"
+        " ../copyright.libstdc++.\n"
+        "Where it needed arc4random from glibc, it takes it from libbsd instead.\n\n"
         + output("dpkg-query", "-W", "-f", "${Package}: ${source:Package}=${source:Version}\n",
                  *sorted(packages)), "utf-8")
 

@@ -2,9 +2,6 @@
 //
 // A task starts at once, and ends with a value or a refusal. Awaiting a refused task ends the
 // awaiting one with the same refusal. Destroying a task cancels it.
-//
-// gcc 12 destroys aggregate and lambda temporaries in a co_await expression twice (its bug 98401).
-// So give a name to each one that owns memory.
 #pragma once
 
 #include <coroutine>

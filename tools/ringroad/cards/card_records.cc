@@ -67,7 +67,8 @@ absl::Status record_binding(const CardBinding& binding, const std::string& root)
   }
   absl::Status status = make_public_folder(folder);
   for (const std::string& name : binding.card.interfaces) status.Update(record_name(name, root));
-  return status.ok() ? replace_files({{drop_in, drop_in_for(binding), 0644}}) : status;
+  if (!status.ok()) return status;
+  return replace_files({{drop_in, drop_in_for(binding), 0644}});
 }
 
 }  // namespace ringroad::cli

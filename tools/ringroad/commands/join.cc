@@ -237,7 +237,8 @@ absl::Status take_over(const std::string& fetched, const std::string& directory)
   for (const control::Certificate& one : *authorities) all.push_back(one.get());
   absl::Status status = control::append_authorities(directory, all);
   if (status.ok()) status = control::install_lists(directory, *lists).status();
-  return status.ok() ? replace_files({{directory + "/node.pem", *own, 0644}}) : status;
+  if (!status.ok()) return status;
+  return replace_files({{directory + "/node.pem", *own, 0644}});
 }
 
 // The answer is checked in a directory of its own, so a failure leaves the member's files alone.

@@ -62,10 +62,10 @@ std::string stages_table(const json& messages, std::span<const char* const> stag
   const StageTimes total = totals_of(messages);
   const auto largest = std::ranges::max_element(rows, {}, &StageTimes::sum);
   const bool is_single = messages.size() == 1;
-  Table table{is_single
-                  ? std::vector<Column>{{"STAGE"}, {"ns", true}, {"SHARE", true}, {""}}
-                  : std::vector<Column>{
-                        {"STAGE"}, {"p50 ns", true}, {"p99 ns", true}, {"SHARE", true}, {""}}};
+  std::vector<Column> columns{{"STAGE"}, {is_single ? "ns" : "p50 ns", true}};
+  if (!is_single) columns.push_back({"p99 ns", true});
+  columns.insert(columns.end(), {{"SHARE", true}, {""}});
+  Table table{std::move(columns)};
   const auto add = [&](const StageTimes& row, Tone tone, const char* mark) {
     std::vector<Cell> cells = {Cell{row.name, tone}, Cell{row.quantile(0.5), tone}};
     if (!is_single) cells.emplace_back(row.quantile(0.99), tone);
