@@ -58,6 +58,10 @@ std::vector<Subscriptions::Key> rows_matching(const StreamTables& tables, std::s
   return keys;
 }
 
+std::uint64_t row_bytes(const Subscriptions::Key& key) {
+  return 96 + blob_bytes(key.second.size());
+}
+
 std::uint32_t as_count(std::uint64_t entries) {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(entries, UINT32_MAX));
 }
@@ -75,14 +79,19 @@ Subscriptions::ByAge& Subscriptions::by_age_of(const Key& key) {
 }
 
 void Subscriptions::add(const Key& key, Value row) {
-  count_row(1, {}, 96 + blob_bytes(key.second.size()));
-  if (row.removed != StreamId{}) by_age_of(key).insert({row.removed, key.second});
+  count_row(1, {}, row_bytes(key));
+  if (row.removed != StreamId{}) {
+    by_age_of(key).rows.insert({row.removed, key.second});
+    by_age_of(key).bytes += row_bytes(key);
+  }
   map_.insert(map_.lower_bound(key), key, row);
 }
 
 void Subscriptions::erase(Map::Iterator at) {
-  count_row(-1, {}, 96 + blob_bytes(at->first.second.size()));
-  by_age_of(at->first).erase(NameInStream{at->second.removed, at->first.second});
+  count_row(-1, {}, row_bytes(at->first));
+  ByAge& older = by_age_of(at->first);
+  if (older.rows.erase(NameInStream{at->second.removed, at->first.second}) == 1)
+    older.bytes -= row_bytes(at->first);
   map_.erase(at);
 }
 
@@ -97,10 +106,8 @@ Subscription Subscriptions::take(const Key& key) {
 void Subscriptions::put(const Key& key, Value row) {
   take(key);
   const ByAge& older = by_age_of(key);
-  if (row.removed != StreamId{} &&
-      older.size() >= (&older == &ends_ ? kEndsMax : kRemovedFollowersMax)) {
-    take({StreamId{}, older.begin()->second});
-  }
+  while (row.removed != StreamId{} && older.bytes + row_bytes(key) > older.bytes_max)
+    take({StreamId{}, older.rows.begin()->second});
   add(key, row);
 }
 

@@ -26,7 +26,8 @@ struct Subscription {
 
 class Subscriptions : public StreamTable<NameInStream, Subscription, NameInStreamLess> {
  public:
-  static constexpr std::size_t kRemovedFollowersMax = 16'384, kEndsMax = 4096;
+  // Small next to the smallest memory budget, since no deletion frees these rows.
+  static constexpr std::uint64_t kRemovedFollowersBytesMax = 3 << 20, kEndsBytesMax = 1 << 20;
 
   static Key key_of(std::string_view pattern, std::string_view name);
 
@@ -38,11 +39,16 @@ class Subscriptions : public StreamTable<NameInStream, Subscription, NameInStrea
   void erase(Map::Iterator at);
 
  private:
-  using ByAge = absl::btree_set<NameInStream, NameInStreamLess>;  // by `removed`
+  // Rows that removals have made.
+  struct ByAge {
+    std::uint64_t bytes_max;
+    std::uint64_t bytes = 0;
+    absl::btree_set<NameInStream, NameInStreamLess> rows = {};  // by `removed`
+  };
 
   ByAge& by_age_of(const Key& key);
 
-  ByAge followers_, ends_;
+  ByAge followers_{kRemovedFollowersBytesMax}, ends_{kEndsBytesMax};
 };
 
 }  // namespace ringroad::machine
