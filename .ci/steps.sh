@@ -58,7 +58,9 @@ step_vm() {
 
 # meson uses ccache by itself only where it chooses the compiler. Gold links in a third of the time.
 with_clang() {
-  CC='ccache clang-22' CXX='ccache clang++-22' CC_LD=gold CXX_LD=gold "$@"
+  local gcc  # clang would take the libstdc++ of Debian's GCC
+  gcc=--gcc-install-dir=$(dirname "$(realpath "$(c++ -print-libgcc-file-name)")")
+  CC="ccache clang-22 $gcc" CXX="ccache clang++-22 $gcc" CC_LD=gold CXX_LD=gold "$@"
 }
 
 # With AddressSanitizer and UndefinedBehaviorSanitizer.

@@ -209,8 +209,10 @@ class Quickstart:
 
 
 def check_packages() -> str:
-    text = subprocess.run(["tools/setup", "--dry-run"], stdout=subprocess.PIPE, text=True,
-                          check=False).stdout.strip()
+    plan = subprocess.run(["tools/setup", "--dry-run"], capture_output=True, text=True, check=False)
+    if plan.returncode != 0:
+        raise Failed(plan.stderr.strip())
+    text = plan.stdout.strip()
     if text.endswith("are installed"):
         return text.removeprefix("setup: ")
     if subprocess.run(["tools/setup"], check=False).returncode != 0:

@@ -26,6 +26,11 @@
 
 namespace ringroad::consensus {
 
+struct alignas(8) LinkLimit {
+  std::uint32_t session = 0;    // differs from those of the peer's earlier sessions
+  std::uint32_t bytes_max = 0;  // of a message; 0: the link is down
+};
+
 class ConsensusEndpoint final : public Endpoint, public LocalService {
  public:
   // All outlive it. It fills `inbound` and empties `outbound`. `is_forwarding` is null on a node
@@ -53,10 +58,6 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
     if (unreachable_.load(std::memory_order_relaxed) == 0) return 0;
     return unreachable_.exchange(0, std::memory_order_relaxed);
   }
-  struct alignas(8) LinkLimit {
-    std::uint32_t session = 0;    // differs from those of the peer's earlier sessions
-    std::uint32_t bytes_max = 0;  // of a message; 0: the link is down
-  };
   // From the loop's thread: the peers whose link_limit() has changed since the last call.
   std::uint64_t take_changed_links() {
     if (changed_links_.load(std::memory_order_relaxed) == 0) return 0;

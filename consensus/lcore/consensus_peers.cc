@@ -33,7 +33,7 @@ bool may_overtake(const raft::Message& message) {
 void ConsensusLcore::take_link_changes() {
   const raft::NodeSet changed{endpoint_->take_changed_links()};
   for (const NodeId peer : changed) {
-    const ConsensusEndpoint::LinkLimit link = endpoint_->link_limit(peer);
+    const LinkLimit link = endpoint_->link_limit(peer);
     if (link.bytes_max == 0) {
       splitter_.on_link_down(peer);
     } else {

@@ -22,7 +22,7 @@ agent_lib = static_library('ringroad_agent',
 # Sanitizers and coverage are found in the program that loads a library.
 is_instrumented = get_option('sanitize') != 'none' or get_option('fuzz')
 shared_library_options = is_instrumented ? ['b_lundef=false'] : []
-# The program that loads libringroad, such as Python, may have loaded an older libstdc++.
+# The program that loads one of our libraries, such as Python, may have loaded an older libstdc++.
 runtime_arguments = is_instrumented ? [] : ['-static-libstdc++']
 
 # Hidden visibility, the functions of the installed headers and nothing else. What it shares with

@@ -7,8 +7,7 @@ embedded = shared_library('ringroad-embedded', 'dist_embedded.cc',
   dependencies: embedded_node_dep, override_options: shared_library_options,
   link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map',
               # Ahead of the static hwloc, whose code cannot go into a shared library.
-              '-Wl,--no-as-needed,-l:libhwloc.so.15,--as-needed',
-              '-Wl,-rpath,$ORIGIN/../ringroad'],  # the packages' libstdc++
+              '-Wl,--no-as-needed,-l:libhwloc.so.15,--as-needed', runtime_arguments],
   link_depends: 'exports.map', version: meson.project_version(), soversion: '0', install: true)
 install_headers('../client/dist_embedded.h', subdir: 'ringroad')
 

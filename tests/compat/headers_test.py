@@ -71,6 +71,8 @@ def main(c_compiler: str, cxx_compiler: str) -> int:
     for commit, path in stored("program.cc"):
         tap.case(f"the C++ program of {commit} compiles",
                  compile_source(cxx_compiler, "c++", "c++20", f'#include "{path}"\n').splitlines())
+        tap.case(f"the C++ program of {commit} compiles with Debian's GCC", compile_source(
+            "/usr/bin/g++", "c++", "c++20", f'#include "{path}"\n').splitlines())
     return tap.finish()
 
 

@@ -34,7 +34,9 @@ def add_programs(root, build, programs, driver_names):
     for name in {*drivers, *map(pathlib.Path, re.findall(r"(/\S+) \(0x", needs))}:
         real = name.resolve()
         copy(real, root / real.relative_to("/"))
-        link = root / "lib" / name.name if build in name.parents else root / name.relative_to("/")
+        # The guest has no ld.so.conf that would name the build's or the compiler's folder.
+        is_debians = build not in name.parents and str(name).startswith(("/lib", "/usr/lib/"))
+        link = root / name.relative_to("/") if is_debians else root / "lib" / name.name
         if not link.exists():
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(real)

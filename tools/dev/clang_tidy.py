@@ -153,8 +153,10 @@ def changed_since(commit: str) -> set[str] | None:
 
 
 def write_commands(build_dir: str) -> None:
-    """A copy of the compile commands without those options of gcc that clang refuses."""
+    """A copy of the compile commands with gcc's headers, and without options that clang refuses."""
+    libgcc = subprocess.check_output(["c++", "-print-libgcc-file-name"], text=True).strip()
     commands = pathlib.Path(build_dir, "compile_commands.json").read_text("utf-8")
+    commands = commands.replace(" -c ", f" --gcc-install-dir={os.path.dirname(libgcc)} -c ")
     copy = pathlib.Path(build_dir, "tidy-commands", "compile_commands.json")
     copy.parent.mkdir(exist_ok=True)
     copy.write_text(re.sub(r" (--param=|-mmemset-strategy=|-Wa,)\S+", "", commands), "utf-8")

@@ -120,6 +120,7 @@ def test_each_library_is_the_archives_own_and_has_a_licence(scene: harness.Scene
     unpack(scene, top)
     loaded = succeed(scene, "ldd", f"{top}/bin/ringroad-dataplane").out
     foreign = {line.split()[0] for line in loaded if "=>" in line and str(top) not in line}
+    foreign -= {"libdl.so.2"}  # only some builds of libstdc++ need it
     assert foreign == {"libc.so.6", "libm.so.6", "libgcc_s.so.1", "libcrypto.so.3"}, loaded
     for driver in ("ice", "ixgbe", "mlx5", "ena", "virtio", "af_xdp"):
         assert any(f"librte_net_{driver}." in line for line in loaded), driver

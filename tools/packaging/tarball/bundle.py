@@ -39,7 +39,8 @@ def libraries_of(files: list[Path]) -> dict[str, Path]:
         if name not in elf.HOST_LIBRARIES and not name.startswith("libringroad"):
             if path == "not found":
                 sys.exit(f"package: {name} is not installed; fix: tools/setup --tarball")
-            found[name] = Path(path)
+            debians = Path("/usr", PUBLIC, name)  # the compiler has a libatomic too
+            found[name] = debians if name != RUNTIME and debians.exists() else Path(path)
     return found
 
 

@@ -7,7 +7,7 @@ import subprocess
 # its FIPS provider. libgcc_s is there wherever glibc is, which loads it.
 VERSIONS_MAX = {"GLIBC": (2, 34), "OPENSSL": (3, 0, 0), "GCC": (7, 0, 0)}
 HOST_LIBRARIES = {"ld-linux-x86-64.so.2", "libc.so.6", "libm.so.6", "libgcc_s.so.1",
-                  "libcrypto.so.3", "libssl.so.3"}
+                  "libdl.so.2", "libpthread.so.0", "librt.so.1", "libcrypto.so.3", "libssl.so.3"}
 
 
 def output(*command: object) -> str:
