@@ -7,11 +7,10 @@
 
 #include "dataplane/base/prng.h"
 #include "tests/unit/machine/driven.h"
+#include "tests/unit/machine/reading_client.h"
 
 namespace ringroad::machine {
 namespace {
-
-using Keys = std::map<std::string, std::string>;
 
 struct Listing {
   // Reads one page. False: it was the last one.
