@@ -28,12 +28,14 @@ ENDED_KEPT = 300  # programs whose output a failure keeps
 
 
 def growth_of(samples: list[dict[str, int]]) -> list[str]:
-    """What has not levelled off: its peak in the last quarter is above that of the third."""
-    def peak(what: str, quarter: int) -> int:
-        return max(one[what] for one in
-                   samples[len(samples) * (quarter - 1) // 4:len(samples) * quarter // 4])
-    return [f"{what} still grows: from {peak(what, 3)} to {peak(what, 4)}" for what in samples[0]
-            if peak(what, 4) > peak(what, 3) * 1.03 + 8]
+    """What has not levelled off: its peak in the last quarter is above all earlier values.
+
+    Each round has its own load, so one earlier quarter alone may lack the heaviest."""
+    last = len(samples) * 3 // 4
+    peaks = {what: [max(one[what] for one in part) for part in (samples[:last], samples[last:])]
+             for what in samples[0]}
+    return [f"{what} still grows: from {before} to {after}"
+            for what, (before, after) in peaks.items() if after > before * 1.03 + 8]
 
 
 def add_options(parser: argparse.ArgumentParser, kinds: typing.Iterable[str]) -> None:
