@@ -413,7 +413,7 @@ dist_agent_error_t publish(Agent& agent, const std::string& topic,
     (void)send_live(agent, topic, events.first(written.count), agent.line().now(), deadline, sent);
     if (error != DIST_AGENT_NOT_FOUND && error != DIST_AGENT_FULL) return error;
     // The stream may have given up the subject, and a topic may have it now.
-    const std::string why = last_error();
+    const std::string why = auto(last_error());  // a copy, since find_route() overwrites it
     const Route tried = route;
     if (const auto other = find_route(agent, topic, deadline, route);
         other || route == tried || written.count > 0)
