@@ -46,7 +46,7 @@ static Name name_of(const Demo* demo, const char* last_part) {
 static dist_agent_error_t open_agent(const Demo* demo, const char* last_part, uint32_t lease_ms,
                                      dist_agent_t** agent) {
   const dist_net_options_t where = {
-      .config_file = demo->options.config[0] != '\0' ? demo->options.config : NULL,
+      .config_file = demo->options.config[0] != '\0' ? demo->options.config : nullptr,
       .node_id = demo->options.node_id};
   const Name name = name_of(demo, last_part);
   return dist_agent_open(name.text, &where, lease_ms, kPatienceMs, agent);
@@ -58,12 +58,12 @@ static dist_agent_error_t open_agent(const Demo* demo, const char* last_part, ui
 static int work(const Demo* demo, int worker) {
   const Name queue = name_of(demo, "jobs");
   const int64_t doom_ns = now_ns() + (int64_t)demo->options.duration_s * 1000000000 / 3;
-  dist_agent_t* agent = NULL;
-  dist_agent_source_t* jobs = NULL;
+  dist_agent_t* agent = nullptr;
+  dist_agent_source_t* jobs = nullptr;
   dist_agent_error_t error = open_agent(demo, kNames[worker], kLeaseMs, &agent);
   if (error == DIST_AGENT_OK) error = dist_agent_serve(agent, queue.text, kWindow, -1, &jobs);
   for (uint64_t done = 0; error == DIST_AGENT_OK; ++done) {
-    const dist_agent_message_t* job = NULL;
+    const dist_agent_message_t* job = nullptr;
     error = dist_agent_next(jobs, -1, &job);
     if (error != DIST_AGENT_OK) break;
     if (worker == kDoomed && done > kWindow && now_ns() >= doom_ns) raise(SIGKILL);
@@ -103,7 +103,7 @@ static void end_workers(Team* team) {
   for (int worker = 0; worker < kWorkers; ++worker) {
     if (team->workers[worker] == 0) continue;
     kill(team->workers[worker], SIGKILL);
-    waitpid(team->workers[worker], NULL, 0);
+    waitpid(team->workers[worker], nullptr, 0);
   }
 }
 
@@ -181,7 +181,7 @@ static void take_result(Team* team, const dist_agent_message_t* result) {
 }
 
 static void take_results(Team* team) {
-  const dist_agent_message_t* result = NULL;
+  const dist_agent_message_t* result = nullptr;
   dist_agent_error_t error = dist_agent_next(team->results, kLookMs, &result);
   for (; error == DIST_AGENT_OK; error = dist_agent_next(team->results, 0, &result)) {
     take_result(team, result);
@@ -260,12 +260,12 @@ int run_agents(Demo* demo) {
     print_summary(&team);
   }
   end_workers(&team);
-  if (team.results != NULL) {
+  if (team.results != nullptr) {
     const Name queue = name_of(demo, "jobs");
-    (void)dist_agent_remove(team.agent, DIST_AGENT_QUEUE, queue.text, NULL, kLeaseMs);
+    (void)dist_agent_remove(team.agent, DIST_AGENT_QUEUE, queue.text, nullptr, kLeaseMs);
     dist_agent_source_close(team.results);
   }
-  if (team.agent != NULL) dist_agent_close(team.agent);
+  if (team.agent != nullptr) dist_agent_close(team.agent);
   if (team.code != -1) return team.code;
   return team.ended > 0 && team.wrong == 0 ? kExitOk : kExitFailed;
 }

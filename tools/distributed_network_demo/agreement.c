@@ -31,7 +31,7 @@ int report_registry_error(const Demo* demo, const char* call, dist_registry_erro
 
 int open_registry(const Demo* demo, dist_registry_t** registry) {
   const dist_net_options_t options = {
-      .config_file = demo->options.config[0] != '\0' ? demo->options.config : NULL,
+      .config_file = demo->options.config[0] != '\0' ? demo->options.config : nullptr,
       .node_id = demo->options.node_id};
   if (dist_registry_open(&options, registry) != DIST_NET_SUCCESS) {
     return fail(kExitUnreachable,
@@ -48,7 +48,7 @@ int open_registry(const Demo* demo, dist_registry_t** registry) {
   do {
     error = dist_consensus_status(*registry, kStatusMs, &status);
     if (error != DIST_REGISTRY_OK || status.leader != 0) break;
-    (void)dist_net_wait(NULL, 10000);
+    (void)dist_net_wait(nullptr, 10000);
   } while (now_ns() < until);
   if (error == DIST_REGISTRY_OK && status.leader == 0) error = DIST_REGISTRY_NO_LEADER;
   if (error != DIST_REGISTRY_OK) {

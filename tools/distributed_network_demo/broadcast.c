@@ -33,7 +33,7 @@ static void send_news(Broadcast* run) {
 
 static uint32_t receive(Broadcast* run) {
   dist_net_message_t messages[kBurst];
-  const int32_t count = dist_net_receive(NULL, messages, kBurst);
+  const int32_t count = dist_net_receive(nullptr, messages, kBurst);
   if (count < 0) {
     run->failed = kExitUnreachable;
     return 0;
@@ -49,7 +49,7 @@ static uint32_t receive(Broadcast* run) {
                                   message->priority);
     }
   }
-  if (count > 0) dist_net_release(NULL, messages, (uint32_t)count);
+  if (count > 0) dist_net_release(nullptr, messages, (uint32_t)count);
   return (uint32_t)count;
 }
 
@@ -60,7 +60,7 @@ static uint64_t sum(const uint64_t* counts) {
 }
 
 static void report_silent(const char* indentation, raft_node_id_t peer) {
-  printf(dist_net_is_connected(NULL, peer)
+  printf(dist_net_is_connected(nullptr, peer)
              ? "%s! no receiver on node %u: start the demo there too\n"
              : "%s! no link to node %u: does that node run?\n",
          indentation, peer);
@@ -91,7 +91,7 @@ static void exchange(Broadcast* run) {
     const uint32_t received = receive(run);
     const uint32_t second = take_second(&pace, now);
     if (second != 0) print_line(run, second);
-    if (received == 0) (void)dist_net_wait(NULL, idle_us(&pace, now));
+    if (received == 0) (void)dist_net_wait(nullptr, idle_us(&pace, now));
   }
 }
 
@@ -107,7 +107,7 @@ static void print_summary(const Broadcast* run) {
            grouped(run->receipts[peer], &a), grouped(run->received[peer], &b));
     if (run->receipts[peer] == 0) report_silent("            ", peer);
   }
-  if (dist_net_get_statistics(NULL, &statistics) == DIST_NET_SUCCESS) {
+  if (dist_net_get_statistics(nullptr, &statistics) == DIST_NET_SUCCESS) {
     printf("outcomes    %s delivered, %s no receiver, %s not sent or unknown (receipts included)\n",
            grouped(statistics.delivered, &a), grouped(statistics.no_receiver, &b),
            grouped(statistics.not_sent + statistics.unknown, &c));

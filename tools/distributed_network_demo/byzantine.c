@@ -79,8 +79,9 @@ static void count_up(Counting* run) {
   const dist_registry_compare_t compare = {.condition = DIST_REGISTRY_IF_VALUE,
                                            .expected = &run->count,
                                            .expected_size = sizeof run->count};
-  const dist_registry_error_t error = dist_registry_compare_and_swap(
-      run->registry, run->key, strlen(run->key), &compare, &next, sizeof next, 0, kTimeoutMs, NULL);
+  const dist_registry_error_t error =
+      dist_registry_compare_and_swap(run->registry, run->key, strlen(run->key), &compare, &next,
+                                     sizeof next, 0, kTimeoutMs, nullptr);
   if (error == DIST_REGISTRY_OK) {
     run->count = next;
     run->is_unsure = false;
@@ -205,7 +206,7 @@ static void print_summary(const Counting* run) {
 static void play_with_liar(Counting* run) {
   const dist_registry_error_t error =
       dist_registry_put(run->registry, run->key, strlen(run->key), &run->count, sizeof run->count,
-                        0, kTimeoutMs, NULL);
+                        0, kTimeoutMs, nullptr);
   if (error != DIST_REGISTRY_OK) {
     run->code = report_registry_error(run->demo, "dist_registry_put", error);
     return;
@@ -216,7 +217,7 @@ static void play_with_liar(Counting* run) {
   count_all(run);
   make_honest(run);
   print_summary(run);
-  (void)dist_registry_delete(run->registry, run->key, strlen(run->key), kTimeoutMs, NULL);
+  (void)dist_registry_delete(run->registry, run->key, strlen(run->key), kTimeoutMs, nullptr);
 }
 
 int run_byzantine(Demo* demo) {

@@ -47,7 +47,7 @@ static dist_registry_error_t swap(Agreement* run, const char* from, const char* 
   const dist_registry_compare_t compare = {
       .condition = DIST_REGISTRY_IF_VALUE, .expected = from, .expected_size = strlen(from)};
   return dist_registry_compare_and_swap(run->registry, run->color, strlen(run->color), &compare, to,
-                                        strlen(to), 0, kTimeoutMs, NULL);
+                                        strlen(to), 0, kTimeoutMs, nullptr);
 }
 
 static bool show_keys(Agreement* run, uint64_t* revision) {
@@ -104,7 +104,7 @@ static bool show_lease(Agreement* run) {
   }
   begin_step(run);
   error = dist_registry_put(registry, run->presence, strlen(run->presence), "here", 4, lease,
-                            kTimeoutMs, NULL);
+                            kTimeoutMs, nullptr);
   if (!end_step(run, "dist_registry_put", error, "%s = here, as long as the lease lives",
                 run->presence)) {
     return false;
@@ -150,7 +150,7 @@ static bool show_log(Agreement* run) {
     return false;
   }
   begin_step(run);
-  error = dist_registry_read_log(run->registry, position, kTimeoutMs, &entry, &count, NULL);
+  error = dist_registry_read_log(run->registry, position, kTimeoutMs, &entry, &count, nullptr);
   return end_step(run, "dist_registry_read_log", error, "%u from there on: \"%.*s\"", count,
                   error == DIST_REGISTRY_OK && count > 0 ? (int)entry.size : 0,
                   error == DIST_REGISTRY_OK && count > 0 ? (const char*)entry.data : "");
@@ -168,7 +168,7 @@ static bool measure_one(Agreement* run, MeasuredKind kind, RoundTrips* trips) {
   const dist_registry_error_t error =
       kind == kWrites
           ? dist_registry_put(run->registry, run->color, size, &number, sizeof number, 0,
-                              kTimeoutMs, NULL)
+                              kTimeoutMs, nullptr)
           : dist_registry_get(run->registry, run->color, size,
                               kind == kReads ? DIST_REGISTRY_LINEARIZABLE : DIST_REGISTRY_STALE,
                               kTimeoutMs, &item);
@@ -217,7 +217,7 @@ static void print_kind(const char* name, RoundTrips* trips) {
 
 static void measure_and_sum_up(Agreement* run) {
   static const char* const kNames[] = {"writes", "reads", "stale reads"};
-  RoundTrips trips[kKinds] = {{0}};
+  RoundTrips trips[kKinds] = {};
   bool is_made = true;
   for (int kind = 0; kind < kKinds; ++kind) is_made &= make_round_trips(&trips[kind], kKindMax);
   if (is_made) {
@@ -244,7 +244,7 @@ int run_consensus(Demo* demo) {
       show_log(&run)) {
     measure_and_sum_up(&run);
     (void)dist_registry_delete_range(run.registry, run.all, strlen(run.all), run.end,
-                                     strlen(run.end), kTimeoutMs, NULL);
+                                     strlen(run.end), kTimeoutMs, nullptr);
   }
   dist_registry_close(run.registry);
   return run.code == -1 ? kExitOk : run.code;

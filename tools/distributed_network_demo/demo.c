@@ -31,7 +31,7 @@ static void stop_signals(sigset_t* signals) {
 void block_signals(void) {
   sigset_t signals;
   stop_signals(&signals);
-  sigprocmask(SIG_BLOCK, &signals, NULL);
+  sigprocmask(SIG_BLOCK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
 }
 
@@ -39,7 +39,7 @@ bool is_interrupted(Demo* demo) {
   const struct timespec at_once = {0, 0};
   sigset_t signals;
   stop_signals(&signals);
-  if (sigtimedwait(&signals, NULL, &at_once) > 0) demo->interrupted = true;
+  if (sigtimedwait(&signals, nullptr, &at_once) > 0) demo->interrupted = true;
   return demo->interrupted;
 }
 
@@ -57,10 +57,10 @@ const char* deploy_options(const Demo* demo) {
 }
 
 int attach(Demo* demo) {
-  const char* config = demo->options.config[0] != '\0' ? demo->options.config : NULL;
-  dist_net_error_t error = dist_net_init(demo->options.node_id, config, NULL, NULL);
-  /* NULL and 0: whichever address the node has. Programs that expect a certain one name it. */
-  if (error == DIST_NET_SUCCESS) error = dist_net_start(NULL, 0);
+  const char* config = demo->options.config[0] != '\0' ? demo->options.config : nullptr;
+  dist_net_error_t error = dist_net_init(demo->options.node_id, config, nullptr, nullptr);
+  /* nullptr and 0: whichever address the node has. Programs that expect a certain one name it. */
+  if (error == DIST_NET_SUCCESS) error = dist_net_start(nullptr, 0);
   if (error != DIST_NET_SUCCESS) {
     return fail(error == DIST_NET_CONFIGURATION ? kExitUsage : kExitUnreachable,
                 "%s\n"
@@ -68,7 +68,7 @@ int attach(Demo* demo) {
                 "node with --config FILE",
                 dist_net_last_error(), deploy_options(demo));
   }
-  error = dist_net_get_node_info(NULL, &demo->node);
+  error = dist_net_get_node_info(nullptr, &demo->node);
   if (error != DIST_NET_SUCCESS) return fail(kExitFailed, "%s", dist_net_last_error());
   printf("dist_net_init, dist_net_start  attached to node %u at %s:%u", demo->node.node_id,
          demo->node.bind_address, demo->node.bind_port);
@@ -80,7 +80,7 @@ int attach(Demo* demo) {
 }
 
 int bind_type(uint32_t type, const char* what) {
-  const dist_net_error_t error = dist_net_bind(NULL, type, DIST_NET_BIND_EXCLUSIVE);
+  const dist_net_error_t error = dist_net_bind(nullptr, type, DIST_NET_BIND_EXCLUSIVE);
   if (error == DIST_NET_SUCCESS) {
     printf("dist_net_bind                  type 0x%x, %s, comes to this program\n", type, what);
     return -1;

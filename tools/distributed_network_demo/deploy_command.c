@@ -19,7 +19,7 @@ static void find_deploy_program(char* path, size_t size) {
 
 void print_command(const char* front, const DeployCommand* command) {
   printf("%-30s ringroad deploy %s %u", front, command->verb, command->node);
-  const char* const quote = strpbrk(command->directory, " []") != NULL ? "'" : "";
+  const char* const quote = strpbrk(command->directory, " []") != nullptr ? "'" : "";
   if (command->directory[0] != '\0') {
     printf(" --directory %s%s%s", quote, command->directory, quote);
   }
@@ -32,8 +32,8 @@ void begin_command(DeployCommand* command) {
   snprintf(node, sizeof node, "%u", command->node);
   char program[PATH_MAX + 32];
   find_deploy_program(program, sizeof program);
-  const char* words[] = {program, command->verb, node, "--directory", command->directory, NULL};
-  if (command->directory[0] == '\0') words[3] = NULL;
+  const char* words[] = {program, command->verb, node, "--directory", command->directory, nullptr};
+  if (command->directory[0] == '\0') words[3] = nullptr;
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);

@@ -59,7 +59,7 @@ static void write_one(Failover* run) {
   const int size = snprintf(key, sizeof key, "demo/%u/failover", run->demo->node.node_id);
   const uint64_t value = run->written + run->unanswered;
   const dist_registry_error_t error = dist_registry_put(run->registry, key, (size_t)size, &value,
-                                                        sizeof value, 0, kTimeoutMs, NULL);
+                                                        sizeof value, 0, kTimeoutMs, nullptr);
   if (error == DIST_REGISTRY_OK) {
     const int64_t now = now_ns(), gap = now - run->last_ns;
     ++run->written;

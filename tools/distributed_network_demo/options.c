@@ -54,7 +54,7 @@ static int refuse(const char* option, const char* value, const char* why) {
 
 /* A whole number from 1 to `most`, or 0. */
 static uint32_t read_number(const char* text, uint32_t most) {
-  char* end = NULL;
+  char* end = nullptr;
   if (text[0] < '0' || text[0] > '9' || strlen(text) > 6) return 0;
   const unsigned long value = strtoul(text, &end, 10);
   return *end == '\0' && value <= most ? (uint32_t)value : 0;
@@ -62,17 +62,17 @@ static uint32_t read_number(const char* text, uint32_t most) {
 
 static int set_config(Options* options, const char* config, const char* directory) {
   int length = 0;
-  if (config != NULL && directory != NULL) {
+  if (config != nullptr && directory != nullptr) {
     return refuse("--directory", directory, "beside --config: give one of them");
   }
-  if (config != NULL) {
+  if (config != nullptr) {
     length = snprintf(options->config, sizeof options->config, "%s", config);
-  } else if (directory != NULL) {
+  } else if (directory != nullptr) {
     length = snprintf(options->config, sizeof options->config, "%s/node-%u.json", directory,
                       options->node_id);
   }
   if (length < 0 || (size_t)length >= sizeof options->config) {
-    return refuse(config != NULL ? "--config" : "--directory", "...", "is too long for a path");
+    return refuse(config != nullptr ? "--config" : "--directory", "...", "is too long for a path");
   }
   if (length > 0) { /* a deployment has its nodes' configurations in its directory */
     char path[sizeof options->config];
@@ -86,8 +86,8 @@ static int check_complete(const Options* options) {
   const char* missing = options->node_id == 0      ? "--node-id N"
                         : options->scenario == 0   ? "--scenario S (1 to 7)"
                         : options->duration_s == 0 ? "--duration SECONDS"
-                                                   : NULL;
-  if (missing == NULL) return -1;
+                                                   : nullptr;
+  if (missing == nullptr) return -1;
   return fail(kExitUsage,
               "it needs %s\n"
               "  fix: distributed_network_demo --node-id 1 --scenario 1 --duration 10",
@@ -95,17 +95,17 @@ static int check_complete(const Options* options) {
 }
 
 int read_options(int argc, char** argv, Options* options) {
-  static const struct option kOptions[] = {{"node-id", required_argument, NULL, 'n'},
-                                           {"scenario", required_argument, NULL, 's'},
-                                           {"duration", required_argument, NULL, 'd'},
-                                           {"config", required_argument, NULL, 'c'},
-                                           {"directory", required_argument, NULL, 'D'},
-                                           {"help", no_argument, NULL, 'h'},
-                                           {NULL, 0, NULL, 0}};
-  const char *config = NULL, *directory = NULL;
+  static const struct option kOptions[] = {{"node-id", required_argument, nullptr, 'n'},
+                                           {"scenario", required_argument, nullptr, 's'},
+                                           {"duration", required_argument, nullptr, 'd'},
+                                           {"config", required_argument, nullptr, 'c'},
+                                           {"directory", required_argument, nullptr, 'D'},
+                                           {"help", no_argument, nullptr, 'h'},
+                                           {nullptr, 0, nullptr, 0}};
+  const char *config = nullptr, *directory = nullptr;
   int letter = 0;
   memset(options, 0, sizeof *options);
-  while ((letter = getopt_long(argc, argv, "h", kOptions, NULL)) != -1) {
+  while ((letter = getopt_long(argc, argv, "h", kOptions, nullptr)) != -1) {
     switch (letter) {
       case 'n':
         options->node_id = read_number(optarg, kNodesMax);

@@ -63,8 +63,8 @@ static void report_refused(PointToPoint* run, raft_node_id_t node, dist_net_erro
 static void send_question(PointToPoint* run, int64_t now) {
   const DemoMessage payload = {.number = run->trips.sent};
   dist_net_outgoing_t message = {
-      .node =
-          run->balances ? load_balancer_select_node(LOAD_BALANCER_ROUND_ROBIN, NULL, 0) : run->to,
+      .node = run->balances ? load_balancer_select_node(LOAD_BALANCER_ROUND_ROBIN, nullptr, 0)
+                            : run->to,
       .type = kQuestion,
       .priority = DIST_NET_PRIORITY_NORMAL,
       .flags = DIST_NET_WANT_OUTCOME,
@@ -73,7 +73,7 @@ static void send_question(PointToPoint* run, int64_t now) {
       .size = sizeof payload,
   };
   /* Node 0: no healthy node is left. */
-  if (message.node != 0 && dist_net_send(NULL, &message, 1) == 1) {
+  if (message.node != 0 && dist_net_send(nullptr, &message, 1) == 1) {
     ++run->asked_of[message.node];
     note_sent(&run->trips, now);
     return;
@@ -110,7 +110,7 @@ static void take_answer(PointToPoint* run, const dist_net_message_t* message, in
 
 static uint32_t receive(PointToPoint* run) {
   dist_net_message_t messages[kBurst];
-  const int32_t count = dist_net_receive(NULL, messages, kBurst);
+  const int32_t count = dist_net_receive(nullptr, messages, kBurst);
   if (count < 0) {
     run->failed = kExitUnreachable;
     return 0;
@@ -124,14 +124,14 @@ static uint32_t receive(PointToPoint* run) {
     }
   }
   /* Until here the payloads lay in the memory shared with the node. */
-  if (count > 0) dist_net_release(NULL, messages, (uint32_t)count);
+  if (count > 0) dist_net_release(nullptr, messages, (uint32_t)count);
   return (uint32_t)count;
 }
 
 static void collect_outcomes(PointToPoint* run) {
   dist_net_outcome_report_t reports[kBurst];
   int32_t count = 0;
-  while ((count = dist_net_poll_outcomes(NULL, reports, kBurst)) > 0) {
+  while ((count = dist_net_poll_outcomes(nullptr, reports, kBurst)) > 0) {
     for (int32_t i = 0; i < count; ++i) {
       if (run->balances && reports[i].outcome != DIST_NET_DELIVERED) {
         load_balancer_report_request_result(reports[i].node, false, 0);
@@ -162,7 +162,7 @@ static uint64_t resolved(const PointToPoint* run) {
 /* A health check runs on one node alone. "No receiver" is the other node's reply, too. */
 static bool is_healthy_alone(const PointToPoint* run) {
   return !run->balances && run->failed == 0 && run->no_receiver > 0 &&
-         run->no_receiver == resolved(run) && dist_net_is_connected(NULL, run->to);
+         run->no_receiver == resolved(run) && dist_net_is_connected(nullptr, run->to);
 }
 
 static void print_line(PointToPoint* run, uint32_t second) {
@@ -184,7 +184,7 @@ static void exchange(PointToPoint* run) {
     collect_outcomes(run);
     const uint32_t second = take_second(&pace, now);
     if (second != 0) print_line(run, second);
-    if (received == 0) (void)dist_net_wait(NULL, idle_us(&pace, now));
+    if (received == 0) (void)dist_net_wait(nullptr, idle_us(&pace, now));
   }
 }
 

@@ -7,7 +7,7 @@ bool make_round_trips(RoundTrips* trips, size_t capacity) {
   *trips = (RoundTrips){.capacity = capacity};
   trips->sent_ns = calloc(capacity, sizeof *trips->sent_ns);
   trips->took_ns = calloc(capacity, sizeof *trips->took_ns);
-  return trips->sent_ns != NULL && trips->took_ns != NULL;
+  return trips->sent_ns != nullptr && trips->took_ns != nullptr;
 }
 
 void free_round_trips(RoundTrips* trips) {
