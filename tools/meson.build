@@ -7,7 +7,9 @@ answer_text_dep = declare_dependency(link_with: answer_text_lib,
   dependencies: [system_dep, json_dep])
 
 # Installed programs find libringroad below any prefix. The system knows its own folder.
-library_rpath = get_option('prefix') == '/usr' ? '' : '$ORIGIN/..' / get_option('libdir')
+# A package of this build puts Debian's libstdc++ into the same folder, so ours comes first.
+library_rpath = (get_option('prefix') == '/usr' ? ''
+                 : '$ORIGIN/../lib/ringroad:$ORIGIN/..' / get_option('libdir'))
 
 # The CLI comes early, so that no CPU waits for its large unit at the end of a build.
 subdir('ringroad-log')

@@ -102,7 +102,8 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
                    "dpkg -L ringroad | grep man1/ringroad-gateway.1; "
                    "grep ExecStart=/usr/bin/ringroad-dataplane "
                    "/lib/systemd/system/ringroad-dataplane@.service")
-    in_root(scene, "ldd /usr/bin/ringroad-control | grep lib/ringroad/libstdc++; "
+    in_root(scene, "for name in ringroad ringroad-control ringroad-gateway ringroad-gen; do "
+                   "ldd /usr/bin/$name | grep lib/ringroad/libstdc++ || exit; done; "
                    "! ldd /usr/lib/*/libringroad.so.0 | grep libstdc++")
     # A new machine has only those packages of DPDK that ours depend on.
     in_root(scene, f"{APT} purge --auto-remove dpdk-dev libdpdk-dev")
