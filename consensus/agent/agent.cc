@@ -64,7 +64,6 @@ dist_agent_error_t watch_presence(Agent& agent, const char* service, Nanos deadl
 
 Agent::Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live)
     : last_call(line->draw() >> 24),
-      last_job(kJobIdsFirst + line->draw() % kJobIdsDrawn),
       owned_line_(std::move(line)),
       directory_(
           line_,
@@ -110,6 +109,15 @@ Buffer Agent::encode_note(Note note) const {
   note.reply_type = line_.address().type;
   note.sender = bytes_in(name());
   return encode(note);
+}
+
+std::uint64_t Agent::take_job_ids(const std::string& stream, std::size_t count) {
+  constexpr std::size_t kCountersMax = 1024;
+  if (next_job_ids_.size() == kCountersMax && !next_job_ids_.contains(stream))
+    next_job_ids_.clear();
+  std::uint64_t& next = next_job_ids_[stream];
+  if (next == 0) next = kJobIdsFirst + line_.draw() % kJobIdsDrawn;
+  return std::exchange(next, next + count);
 }
 
 Entry Agent::new_entry(std::uint64_t id) const {

@@ -1,9 +1,9 @@
 // An agent (dist_agent.h): its line, its place in the directory, and the sources that give it
 // messages. Pure: the host of its line supplies time, randomness and waiting.
 //
-// Files: agent.cc (notes, presence), source.cc, calls.cc, worker.cc (services and inboxes),
-// job_control.cc, job_watcher.cc, follower.cc (topics and results), hearing.cc (live events),
-// writing.cc, group_member.cc, ordered_log.cc, terms.cc.
+// Files: agent.cc (notes, presence), source.cc, request_source.cc, calls.cc, worker.cc (services
+// and inboxes), job_control.cc, job_watcher.cc, follower.cc (topics and results), hearing.cc (live
+// events), writing.cc, group_member.cc, ordered_log.cc, terms.cc.
 #pragma once
 
 #include <deque>
@@ -13,6 +13,7 @@
 #include "consensus/agent/appender.h"
 #include "consensus/agent/live.h"
 #include "consensus/agent/reliable_sender.h"
+#include "consensus/agent/request_state.h"
 #include "consensus/agent/topic_routes.h"
 
 namespace ringroad::agent {
@@ -54,7 +55,9 @@ struct MessageState {
   machine::StreamId stream;
   Directory::Sync sync = 0;  // the program gets it when that is over
   // Of calls and jobs.
-  mutable bool is_answered = false;
+  mutable RequestState progress;
+  std::optional<std::size_t> taken_slot;  // in its source, once the program has it
+  Nanos run_until = kNever;               // as the program has chosen at the start
   Address caller;
   std::uint64_t call = 0, results = 0;
   Nanos deadline = kNever;
@@ -62,15 +65,13 @@ struct MessageState {
   mutable bool has_lost_part = false;
   bool is_known_queued = false;  // to its caller
   Hold hold;
-  bool is_reserved = false;        // it uses no attempt yet, so the program must not get it
-  std::uint64_t start_report = 0;  // it starts when the cluster has confirmed this report
-  bool is_revoked = false;
-  mutable bool knows_revoked = false;  // the program was told
-  bool is_revocation_counted = false;
+  bool is_reserved = false;         // it uses no attempt yet, so the program must not get it
+  bool is_ahead = false;            // the cluster knows only that it may have started
+  std::uint64_t start_report = 0;   // it starts when the cluster has confirmed this report
+  std::uint64_t holds_checked = 0;  // its worker's count of revocations, when it still held the job
   std::string error_text;
   bool is_last_attempt = false, is_spent = false;
   Nanos taken_at, extended_at, started_at;
-  std::optional<std::size_t> running_slot;  // in its worker, from the start to the answer
   // Of an entry whose body has to be read.
   std::uint32_t pieces_bytes = 0, headers_bytes = 0;
   std::string pieces_stream;
@@ -113,14 +114,19 @@ class Source : public std::enable_shared_from_this<Source> {
   Source& operator=(const Source&) = delete;
 
   Agent& agent() const { return *agent_; }
-  // `wanted`: how many the caller would take now.
-  dist_agent_error_t next(Nanos deadline, std::unique_ptr<Message>& message,
-                          std::size_t wanted = 1);
+  // `wanted`: how many the caller would take now. Without `starts`, a request is only taken.
+  dist_agent_error_t next(Nanos deadline, std::unique_ptr<Message>& message, std::size_t wanted = 1,
+                          bool starts = true);
   bool has_message() const { return !queue_.empty(); }
   std::uint64_t skipped() const { return queue_.empty() ? lost_ : 0; }
   void notify(std::function<void()> on_ready);
   void close();
-  // Of a call or a job. `type` is kPart, kReply or kFailure.
+  // These are for requests (request_source.h). `run_time` 0: the queue's rules hold.
+  virtual dist_agent_error_t start(const Message& /*request*/, Nanos /*run_time*/) {
+    return DIST_AGENT_OK;
+  }
+  virtual bool is_revoked(const Message& /*request*/) { return false; }
+  // `type` is kPart, kReply or kFailure.
   virtual dist_agent_error_t answer(const Message& message, Note::Type type, Bytes data);
   virtual dist_agent_error_t give_up(const Message& job, const Failure& failure);
   virtual dist_agent_error_t extend(const Message& message);
@@ -147,13 +153,14 @@ class Source : public std::enable_shared_from_this<Source> {
   virtual void on_outcome(dist_net_outcome_t /*outcome*/) {}
   // The caller of one of a service's open calls wants it back, or waits no longer.
   virtual void on_withdrawn(Message& /*call*/, Note::Type /*why*/) {}
+  virtual void on_revoked(const Message& /*request*/) {}
 
  protected:
   virtual void on_taken() {}
-  // The program asks for so many messages, with those of its threads that wait.
-  virtual void on_demand(std::size_t /*wanted*/) {}
+  // The program would take so many messages. It asks for `asked` now, with its threads that wait.
+  virtual void on_demand(std::size_t /*wanted*/, std::size_t /*asked*/) {}
   // The program gets this message now.
-  virtual void on_start(Message& /*message*/) {}
+  virtual void on_handed_out(Message& /*message*/, bool /*starts*/) {}
   // Or never, since its deadline has passed.
   virtual void on_expired(const Message& /*call*/) {}
   // A message is whole and admitted. Each one ends in enqueue() or discard().
@@ -279,6 +286,8 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   Buffer encode_note(Note note) const;
   // Sends a short note. One about a call is sent until it arrives; others may be lost.
   void tell(const Address& to, const Note& note);
+  // The first of so many new ids. Those of one stream count up, so the cluster stores ranges.
+  std::uint64_t take_job_ids(const std::string& stream, std::size_t count);
   // With the agent's name and the time.
   Entry new_entry(std::uint64_t id = 0) const;
   MessagePointer make_message(dist_agent_kind_t kind, std::string_view name,
@@ -297,7 +306,8 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   // Closed sources of the inbox that still give letters back. The next one waits, to keep the
   // order.
   std::set<std::shared_ptr<Source>> closing_inboxes;
-  std::uint64_t last_call = 0, last_job = 0;
+  std::set<Source*> revocation_watchers;
+  std::uint64_t last_call = 0, last_request = 0;
   std::uint32_t claims = 0;
   // Of its callers. Its own calls pass it on, since it may call for them.
   RecentRevision callers_revision;
@@ -325,6 +335,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   LivePublisher live_{line_, directory_, presence_};
   TopicRoutes routes_{line_};
   std::vector<MessagePointer> spare_messages_;
+  std::map<std::string, std::uint64_t> next_job_ids_;
 };
 
 // ---- The verbs of dist_agent.h. Their arguments are checked. ----
@@ -341,7 +352,8 @@ void move_calls(Agent& agent, const std::string& name, const Address& server,
 // worker.cc. An empty `service` gets no calls, and an empty `queue` no jobs.
 dist_agent_error_t serve(Agent& agent, const std::string& service, const std::string& queue,
                          std::uint32_t window, Nanos deadline, SourceOut source);
-bool is_revoked(Agent& agent, const Message& message);
+// request_source.cc
+dist_agent_error_t watch_revocations(Agent& agent, SourceOut source);
 // job_control.cc
 dist_agent_error_t inspect_job(Agent& agent, const std::string& queue, std::uint64_t id,
                                Nanos deadline,

@@ -69,8 +69,9 @@ void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged, std::stri
   if (name.empty()) name = std::string(machine::kStagedPrefix) + std::to_string(line_.draw());
   const auto appender = of(name);
   const auto author = std::make_shared<Author>();
-  author->on_written = [name, &self = *author,
+  author->on_written = [this, name, &self = *author,
                         on_staged = std::move(on_staged)](const Written& written) {
+    if (written.error != DIST_AGENT_OK) discard(name);
     if (written.error != DIST_AGENT_OK || self.unwritten_bytes == 0) {
       self.has_given_up = true;
       on_staged(name, written.error, written.why);
@@ -87,6 +88,11 @@ void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged, std::stri
     author->unwritten_bytes += piece.size();
   }
   appender->go_on();
+}
+
+void Appenders::discard(const std::string& staged) {
+  line_.ask({.request = {.kind = Kind::kRemoveStream, .key = bytes_in(staged)}},
+            [](const RegistryEnd&) {});
 }
 
 // ---- one appender ----
@@ -248,10 +254,7 @@ Appender::At Appender::end(At batch, std::uint64_t first, dist_agent_error_t err
   const Batch ended = std::move(*batch);
   const At next = batches_.erase(batch);
   const bool is_duplicate = error == DIST_AGENT_OK && ended.reply.answer().count == 0;
-  if ((error != DIST_AGENT_OK || is_duplicate) && !ended.staged.empty()) {
-    all_.line_.ask({.request = {.kind = Kind::kRemoveStream, .key = bytes_in(ended.staged)}},
-                   [](const RegistryEnd&) {});
-  }
+  if ((error != DIST_AGENT_OK || is_duplicate) && !ended.staged.empty()) all_.discard(ended.staged);
   ended.author->unwritten_bytes -= ended.counted_bytes;
   if (!ended.author->has_given_up)
     ended.author->on_written(

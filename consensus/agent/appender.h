@@ -113,6 +113,8 @@ class Appenders {
   // Puts the bytes into a temporary stream, for an entry to take over.
   // Its name is random unless one is given.
   void stage(Bytes bytes, Nanos deadline, OnStaged on_staged, std::string name = {});
+  // Removes staged bytes that no entry will take over.
+  void discard(const std::string& staged);
   void clear() { appenders_.clear(); }
 
  private:
@@ -121,6 +123,10 @@ class Appenders {
   std::map<std::string, std::shared_ptr<Appender>> appenders_;
 };
 
+// Whether a write that has ended so is worth repeating: the cluster was out of reach.
+inline bool may_pass(dist_registry_error_t error) {
+  return error < 0 || error == DIST_REGISTRY_SESSION_UNKNOWN;
+}
 machine::Keep default_keep(const std::string& stream);
 // The question points into `value`.
 RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,

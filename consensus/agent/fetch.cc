@@ -37,7 +37,10 @@ class Fetching final : public std::enable_shared_from_this<Fetching> {
            .end = last + 1,
            .step = step,
            .consistency = fetch.consistency},
-          [self](machine::StreamId, const machine::LogItem& item) { self->take(item); },
+          [self](machine::StreamId id, const machine::LogItem& item) {
+            self->fetched_.id = id;
+            self->take(item);
+          },
           [self](dist_registry_error_t error, std::uint32_t) { self->end_one(error); });
     }
     end_one(DIST_REGISTRY_OK);

@@ -24,6 +24,7 @@ struct Fetch {
 struct Fetched {
   dist_registry_error_t error = DIST_REGISTRY_OK;
   std::vector<StoredEntry> entries = {};  // by position, without those that the stream has dropped
+  machine::StreamId id = {};              // of the stream, if `ranges` has brought an entry
 };
 
 // `on_end` may be called at once.

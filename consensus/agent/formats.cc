@@ -139,19 +139,37 @@ std::string_view shortened(std::string_view text, std::size_t bytes_max) {
   return text.substr(0, bytes_max);
 }
 
-std::uint64_t marks_of(const DeadLetter& letter) {
-  return (letter.is_of_inbox ? kOfInbox : 0) | (letter.is_lost ? kDataLost : 0);
+// The error is added as far as it fits.
+Entry letter_of(const DeadJob& job, Buffer* body) {
+  Entry letter = job.entry;
+  letter.attempt = static_cast<std::uint16_t>(job.attempt);
+  letter.results = (job.marks.is_of_inbox ? kOfInbox : 0) | (job.marks.is_lost ? kDataLost : 0);
+  const std::size_t room = DIST_AGENT_HEADERS_BYTES_MAX - letter.headers_bytes;
+  if (body == nullptr || room < kErrorLineBytesMin) return letter;
+  std::string line(kErrorHeader);
+  line += shortened(job.marks.error, std::min(room - kErrorLineBytesMin, kDeadErrorBytesMax));
+  std::ranges::replace_if(line, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  append_bytes(letter.body.first(letter.headers_bytes), *body);
+  append_bytes(bytes_in(line += "\r\n"), *body);
+  append_bytes(letter.body.subspan(letter.headers_bytes), *body);
+  letter.results |= line.size();
+  letter.headers_bytes += static_cast<std::uint16_t>(line.size());
+  letter.body = *body;
+  return letter;
 }
 
-std::uint64_t encode(const DeadLetter& letter, Buffer& headers) {
-  const std::uint64_t flags = marks_of(letter);
-  const std::size_t room = DIST_AGENT_HEADERS_BYTES_MAX - headers.size();
-  if (room < kErrorLineBytesMin) return flags;
-  std::string line(kErrorHeader);
-  line += shortened(letter.error, std::min(room - kErrorLineBytesMin, kDeadErrorBytesMax));
-  std::ranges::replace_if(line, [](char c) { return c == '\r' || c == '\n'; }, ' ');
-  append_bytes(bytes_in(line += "\r\n"), headers);
-  return flags | line.size();
+Buffer burial_of(const DeadJob& job, const Entry& letter, Entry signature) {
+  signature.id = job.entry.id;
+  signature.attempt = letter.attempt;
+  signature.is_failure = true;
+  signature.body = bytes_in(job.marks.error);
+  const std::string results = results_name(job.entry.results, text_in(job.entry.sender));
+  Buffer value;
+  machine::append_item(
+      machine::Burial{{job.position, job.ticket, job.verdict, bytes_in(results), encode(signature)},
+                      {encode(letter)}},
+      value);
+  return value;
 }
 
 DeadLetter decode_dead_letter(std::uint64_t results, Bytes headers) {

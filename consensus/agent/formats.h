@@ -43,9 +43,9 @@ inline constexpr std::size_t kNoteHeadBytes = 28, kEventHeadBytes = 16;
 // With its size in a row, the sender and the size of pieces.
 inline constexpr std::size_t kEntryHeadBytesMax = 4 + 32 + kNameBytesMax + 4;
 
-// Job ids stay below 2^53 for readers of JSON, and above the counted ones in old stored data.
-inline constexpr std::uint64_t kJobIdsFirst = 2'000'000'000'000'000,
-                               kJobIdsDrawn = 6'900'000'000'000'000;
+// An agent's first id for a queue is machine::kJobIdsFirst plus less than this.
+inline constexpr std::uint64_t kJobIdsDrawn = 6'900'000'000'000'000;
+using machine::kJobIdsFirst;
 
 struct Note {
   enum class Type : std::uint8_t {
@@ -110,10 +110,19 @@ struct DeadLetter {
   bool is_of_inbox = false, is_lost = false;
   std::size_t header_bytes = 0;  // of the error's line; set by decode_dead_letter()
 };
-// The entry's `results` for a letter without the error.
-std::uint64_t marks_of(const DeadLetter& letter);
-// Adds the error to the headers, as far as it fits. Returns the entry's `results`.
-std::uint64_t encode(const DeadLetter& letter, Buffer& headers);
+// A job that has failed for good.
+struct DeadJob {
+  Entry entry;  // its body may be larger than a message
+  std::uint64_t position = 0;
+  std::uint32_t attempt = 0;
+  DeadLetter marks;
+  std::uint32_t ticket = 0;  // of its worker's claim
+  machine::Verdict verdict = machine::Verdict::kDead;
+};
+// Its dead letter. With `body`, which then holds the letter's bytes, the headers have the error.
+Entry letter_of(const DeadJob& job, Buffer* body);
+// The value of a `bury` or `bury job`. The job's result gets the time and sender of `signature`.
+Buffer burial_of(const DeadJob& job, const Entry& letter, Entry signature);
 // The error points into the headers.
 DeadLetter decode_dead_letter(std::uint64_t results, Bytes headers);
 // At most so many bytes, without half a character of UTF-8.

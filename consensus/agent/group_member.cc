@@ -1,9 +1,9 @@
 // An agent as a member of a topic's consumer group.
 #include <utility>
 
-#include "consensus/agent/agent.h"
 #include "consensus/agent/group_reader.h"
 #include "consensus/agent/job_timeout.h"
+#include "consensus/agent/request_source.h"
 #include "consensus/machine/backoff.h"
 
 namespace ringroad::agent {
@@ -14,54 +14,47 @@ using machine::Verdict;
 // A member that lives extends its events. So this is how long those of a dead one wait.
 constexpr Nanos kGroupTimeout = seconds(10);
 
-class GroupMember final : public Source, GroupReader::Host {
+class GroupMember final : public RequestSource, GroupReader::Host {
  public:
   GroupMember(const std::shared_ptr<Agent>& agent, const std::string& stream,
               const std::string& group, std::uint32_t window)
-      : Source(agent),
+      : RequestSource(agent),
         stream_(stream),
         group_(group),
         window_(window),
         reader_(std::make_shared<GroupReader>(agent->line(), agent->appenders(), agent->name(),
                                               stream, group, static_cast<Host&>(*this))) {}
 
-  void begin() {
-    reader_->poll();
-    extend_later();
-  }
+  void begin() { reader_->poll(); }
 
-  dist_agent_error_t answer(const Message& event, Note::Type type, Bytes) override {
-    if (type == Note::Type::kPart)
-      return fail(DIST_AGENT_INVALID_ARGUMENT, "only a call takes a reply in parts");
+ private:
+  dist_agent_error_t send_result(const Message& event, Note::Type, Bytes) override {
     return settle(event, Verdict::kDone, {});
   }
 
-  dist_agent_error_t give_up(const Message& event, const Failure& failure) override {
-    // An open member would get the event again at once, so its pass waits for the backoff.
-    if (failure.verdict == Verdict::kPassed && is_closed())
+  dist_agent_error_t send_failure(const Message& event, const Failure& failure) override {
+    // An open member would get the event again at once, so a handler's pass waits for the backoff.
+    if (failure.verdict == Verdict::kPassed && (is_closed() || !event.progress.has_started()))
       return settle(event, Verdict::kUntried, {});
     const Nanos backoff = machine::backoff_after(event.attempt, agent().line().draw());
     return settle(event, failure.verdict == Verdict::kDead ? Verdict::kDead : Verdict::kRetry,
                   failure.delay == machine::kBackoff ? backoff : failure.delay);
   }
 
-  dist_agent_error_t extend(const Message& event) override {
-    if (event.is_answered) return Source::extend(event);
-    if (end_if_restored()) return DIST_AGENT_OK;
-    held_[{event.position, event.attempt}] = agent().line().now();
+  void send_extension(Message& event) override {
+    if (end_if_restored()) return;
+    on_start(event);
     reader_->settle({event.position, event.attempt, Verdict::kWorking});
     reader_->poll();
-    return DIST_AGENT_OK;
   }
 
-  void on_release(const Message& event) override {
-    if (!event.is_answered) give_up(event, {});
+  void on_start(Message& event) override {
+    const Nanos usual_end = agent().line().now() + JobTimeout::kRunTimeMax;
+    held_[{event.position, event.attempt}] =
+        event.run_until == kNever ? usual_end : event.run_until;
   }
 
- private:
   dist_agent_error_t settle(const Message& event, Verdict verdict, Nanos delay) {
-    if (std::exchange(event.is_answered, true))
-      return fail(DIST_AGENT_INVALID_ARGUMENT, "the event has an answer already");
     held_.erase({event.position, event.attempt});
     if (end_if_restored()) return DIST_AGENT_OK;  // another event may have its position
     reader_->settle(
@@ -71,14 +64,16 @@ class GroupMember final : public Source, GroupReader::Host {
   }
 
   void extend_later() {
-    if (is_closed() && held_.empty()) return;
+    if (held_.empty() || std::exchange(has_timer_, true)) return;
     agent().line().later(kGroupTimeout / 4, [member = self<GroupMember>()] {
+      member->has_timer_ = false;
       if (member->end_if_restored()) return;
-      for (const auto& [event, since] : member->held_) {
-        if (member->agent().line().now() - since >= JobTimeout::kRunTimeMax) continue;
-        member->reader_->settle({event.first, event.second, Verdict::kWorking});
+      for (const auto& [event, until] : member->held_) {
+        if (member->agent().line().now() < until)
+          member->reader_->settle({event.first, event.second, Verdict::kWorking});
       }
-      member->begin();
+      member->reader_->poll();
+      member->extend_later();
     });
   }
 
@@ -101,9 +96,10 @@ class GroupMember final : public Source, GroupReader::Host {
       event->position = event->id = offer.position;
       event->attempt = offer.attempt;
       event->time_ns = entry.time_ns;
-      held_[{offer.position, offer.attempt}] = agent().line().now();
+      on_start(*event);
       push(std::move(event));
     }
+    extend_later();
   }
 
   void on_error(const Reply& reply) override {
@@ -118,7 +114,9 @@ class GroupMember final : public Source, GroupReader::Host {
   const std::string stream_, group_;
   const std::size_t window_;
   const std::shared_ptr<GroupReader> reader_;
-  std::map<std::pair<std::uint64_t, std::uint32_t>, Nanos> held_;  // by position and attempt: since
+  // By position and attempt: until when it is extended.
+  std::map<std::pair<std::uint64_t, std::uint32_t>, Nanos> held_;
+  bool has_timer_ = false;
 };
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "consensus/agent/burial.h"
 #include "dataplane/base/gateway_name.h"
 
 namespace ringroad::agent {
@@ -65,20 +66,38 @@ void GroupReader::begin_batch() {
   if (batches_.empty() || std::exchange(batches_.front().is_sent, true)) return;
   std::set<std::uint64_t> positions;
   const bool has_jobs = is_of_queue();
+  Fetch fetch{.stream = stream_, .wants_data = false};
   for (const auto& [one, entry_time_ns] : batches_.front().settlements) {
+    fetch.wants_data |= has_jobs && one.verdict == Verdict::kDead;
     if (entry_time_ns != 0 || (has_jobs && ends_entry(one)))
       positions.insert(std::clamp<std::uint64_t>(one.position, 1, machine::kKeptBytesMax));
   }
-  Fetch fetch{.stream = stream_, .wants_data = false};
   for (const std::uint64_t at : positions) {
     if (fetch.ranges.empty() || fetch.ranges.back().second + 1 != at)
       fetch.ranges.emplace_back(at, 0);
     fetch.ranges.back().second = at;
   }
-  fetch_entries(line_, fetch, [self = shared_from_this()](const Fetched& fetched) {
+  fetch_entries(line_, fetch, [self = shared_from_this()](Fetched fetched) {
     if (fetched.error != DIST_REGISTRY_OK) return self->end_batch(fetched.error);
-    self->send_batch(fetched.entries);
+    self->bury_given_up(std::make_shared<Fetched>(std::move(fetched)));
   });
+}
+
+// Takes the agents' jobs that have failed out of the batch, one at a time, and then sends the rest.
+// One whose dead letter has no space is delivered again.
+void GroupReader::bury_given_up(const std::shared_ptr<Fetched>& fetched) {
+  auto& settlements = batches_.front().settlements;
+  const auto dead = std::ranges::find_if(settlements, [&](const QueuedSettlement& one) {
+    const StoredEntry* const job = entry_at(*fetched, one.settlement.position);
+    return one.settlement.verdict == Verdict::kDead && job != nullptr && is_agents_job(*job) &&
+           (one.entry_time_ns == 0 || one.entry_time_ns == job->time_ns);
+  });
+  if (dead == settlements.end() || batches_.front().restores != line_.restores())
+    return send_batch(fetched->entries);
+  const machine::Settlement end = dead->settlement;
+  settlements.erase(dead);
+  bury(fetched->id, *entry_at(*fetched, end.position), end.attempt, text_in(end.error),
+       [self = shared_from_this(), fetched](bool) { self->bury_given_up(fetched); });
 }
 
 // What does not fit stays in the batch.
@@ -267,6 +286,7 @@ void GroupReader::on_fetched(const Offers& offers, Fetched fetched) {
     host_->on_error({.error = fetched.error});
     return end_round(Line::kRetryPause);
   }
+  round_stream_ = fetched.id;
   if (host_->reports_spent() && take_spent(offers, fetched)) return reserve_spent();
   for (const machine::OfferItem& offer : offers) {
     StoredEntry* const entry = entry_at(fetched, offer.position);
@@ -279,7 +299,9 @@ void GroupReader::on_fetched(const Offers& offers, Fetched fetched) {
       return end_round({});
     }
     round_.push_back({offer, std::move(*entry)});
-    if (ends) return bury(std::exchange(round_.front().offer.is_spent, true), true);
+    if (!ends) continue;
+    round_.front().offer.is_spent = true;
+    return end_spent();
   }
   if (!round_.empty()) return offer_round();
   const std::uint64_t missing = offers.front().position;
@@ -337,50 +359,40 @@ void GroupReader::reserve_spent() {
 // An agent waits for the end of its job, so that one becomes a dead letter.
 void GroupReader::on_reported(bool is_reported) {
   if (!is_reported || is_round_outdated()) return end_round(Line::kRetryPause);
-  if (is_agents_job(round_.front().entry)) return bury(true, true);
+  if (is_agents_job(round_.front().entry)) return end_spent();
   for (const Delivery& one : round_)
     settle({one.offer.position, one.offer.attempt - 1, Verdict::kPassed});
   batches_before_round_ = batches_.size();
   end_round({});
 }
 
-// A job ends only when its dead letter is kept. A key stores that once, if there is room for it.
-void GroupReader::bury(bool is_pending, bool is_keyed) {
+void GroupReader::end_spent() {
   if (!is_of_queue()) return deliver(false);
-  const auto& [offer, job, number, remaining] = round_.front();
-  const auto author = std::make_shared<Author>();
-  author->on_written = [self = shared_from_this(), is_pending, is_keyed](const Written& written) {
-    if (self->is_round_outdated()) return self->end_round(Line::kRetryPause);
-    if (written.error == DIST_AGENT_FULL && is_keyed)
-      return self->line_.later({}, [=] { self->bury(is_pending, false); });
-    if (written.error != DIST_AGENT_OK) return self->end_round(Line::kRetryPause);
-    if (!is_pending) return self->deliver(false);
-    const machine::OfferItem& spent = self->round_.front().offer;
-    self->settle({.position = spent.position,
-                  .attempt = spent.attempt - 1,
-                  .verdict = Verdict::kDead,
-                  .error = bytes_in(kSpentError)});
-    self->batches_before_round_ = self->batches_.size();
-    self->end_round({});
-  };
-  Buffer headers;
-  append_bytes(bytes_in(job.headers)
-                   .first(std::min<std::size_t>(job.headers.size(), DIST_AGENT_HEADERS_BYTES_MAX)),
-               headers);
-  const std::uint64_t marks = encode(
-      DeadLetter{job.is_lost ? "its data is lost" : kSpentError, false, job.is_lost}, headers);
-  const std::string key = std::to_string(seen_.id).append(" ").append(std::to_string(job.position));
-  const auto appender = appenders_.of(stream_name(DIST_AGENT_DEAD_LETTERS, stream_.substr(2)));
-  appender->add(author, {.head = {.time_ns = job.time_ns,
-                                  .id = job.id,
-                                  .results = marks,
-                                  .attempt = static_cast<std::uint16_t>(offer.attempt - 1),
-                                  .sender = bytes_in(job.sender)},
-                         .headers = headers,
-                         .data = bytes_in(job.data),
-                         .deadline = line_.now() + Line::kPatience,
-                         .options = {.key = is_keyed ? std::string_view(key) : ""}});
-  appender->go_on();
+  const Delivery& spent = round_.front();
+  bury(round_stream_, spent.entry, spent.offer.attempt - 1,
+       spent.entry.is_lost ? "its data is lost" : kSpentError,
+       [self = shared_from_this()](bool has_ended) {
+         self->end_round(has_ended ? Nanos{} : Line::kRetryPause);
+       });
+}
+
+void GroupReader::bury(machine::StreamId queue, const StoredEntry& job, std::uint32_t attempt,
+                       std::string_view why, std::function<void(bool)> on_end) {
+  const std::string headers = job.headers.substr(0, DIST_AGENT_HEADERS_BYTES_MAX);
+  const std::string body = headers + job.data;
+  const Entry entry{.time_ns = job.time_ns,
+                    .id = job.id,
+                    .results = job.results,
+                    .headers_bytes = static_cast<std::uint16_t>(headers.size()),
+                    .sender = bytes_in(job.sender),
+                    .body = bytes_in(body)};
+  agent::bury(line_, appenders_,
+              {.queue = stream_,
+               .id = queue,
+               .worker = machine::kNoLease,
+               .job = {entry, job.position, attempt, {why, false, job.is_lost}},
+               .agent = name_},
+              std::move(on_end));
 }
 
 RegistryQuestion GroupReader::delivery_of(Bytes offers) const {

@@ -106,6 +106,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   bool is_of_queue() const { return stream_.starts_with(stream_name(DIST_AGENT_QUEUE, "")); }
   bool is_round_outdated() const { return round_restores_ != line_.restores(); }
   void begin_batch();
+  void bury_given_up(const std::shared_ptr<Fetched>& fetched);
   void send_batch(const std::vector<StoredEntry>& entries);
   void acknowledge(Buffer settlements);
   void end_batch(dist_registry_error_t error);
@@ -122,7 +123,9 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   bool take_spent(const Offers& offers, Fetched& fetched);
   void reserve_spent();
   void on_reported(bool is_reported);
-  void bury(bool is_pending, bool is_keyed);
+  void end_spent();
+  void bury(machine::StreamId queue, const StoredEntry& job, std::uint32_t attempt,
+            std::string_view why, std::function<void(bool)> on_end);
   RegistryQuestion delivery_of(Bytes offers) const;
   void deliver(bool is_for_host);
   void on_deliver(const RegistryEnd& end, bool is_for_host);
@@ -144,6 +147,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   std::uint64_t checks_ = 0, checks_answered_ = 0;
   machine::GroupItem seen_;
   std::vector<Delivery> round_;
+  machine::StreamId round_stream_;
   std::uint32_t round_restores_ = 0;  // of the line, when the offers came
   std::uint64_t last_number_ = 0;     // of its own deliveries
   std::uint64_t missed_ = 0;          // as the offers say

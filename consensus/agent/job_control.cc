@@ -142,7 +142,7 @@ dist_agent_error_t move_back(Agent& agent, dist_agent_stream_t usual_kind,
     std::string key;
     const auto draft_of = [&](std::size_t i) {
       const Message& letter = *group.second[i];
-      key = join("ringroad.dead.", std::to_string(letter.stream.value), ".",
+      key = join(machine::kResubmitKeys, std::to_string(letter.stream.value), ".",
                  std::to_string(letter.position));
       Entry head = agent.new_entry(letter.id);
       if (!agent.line().is_restricted() && *letter.sender != '\0')

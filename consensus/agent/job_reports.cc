@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/agent/burial.h"
+#include "consensus/machine/payload.h"
+
 namespace ringroad::agent {
 
 using machine::Verdict;
@@ -14,105 +17,103 @@ JobReports::Row JobReports::row_of(const Hold& hold, machine::Settlement report)
   return row;
 }
 
-// Of its result: a submitter, or the queue, which keeps it.
-bool JobReports::has_reader(const Message& job) const {
-  return job.results != 0 || !machine::is_inbox_name(stream_);
-}
-
-JobReports::Row JobReports::ending_of(const Message& job, Verdict verdict, Bytes result) const {
-  if (!has_reader(job)) return row_of(job.hold, {.position = job.position, .verdict = verdict});
-  Entry head = agent_.new_entry(job.id);
-  head.attempt = static_cast<std::uint16_t>(job.attempt);
-  head.is_failure = verdict != Verdict::kDone;
-  if (agent_.appenders().fits(result.size())) {
-    head.body = result;
-  } else {
-    head.pieces_bytes = static_cast<std::uint32_t>(result.size());
-  }
-  const std::string results = results_name(job.results, job.sender);
-  return row_of(job.hold, {job.position, 0, verdict, bytes_in(results), encode(head)});
-}
-
 std::uint64_t JobReports::add(const Hold& hold, machine::Settlement report) {
   add_row(row_of(hold, report));
   const std::uint64_t request = confirmed_ + rows_.size();
-  if (report.verdict != Verdict::kWorking && report.verdict != Verdict::kWaiting)
-    last_return_ = request;
+  if (!machine::keeps_hold(report.verdict)) last_return_ = request;
   return request;
 }
 
-// A job comes again if its submitter cannot get its large result. The queue's copy is optional.
+// Only a submitter or a queue takes a result. An inbox keeps none.
 void JobReports::finish(const Message& job, Bytes result) {
-  Row row = ending_of(job, Verdict::kDone, result);
-  if (!has_reader(job) || agent_.appenders().fits(result.size())) return add_row(std::move(row));
-  struct Staging {
-    Row row;
-    int left = 1;
-    bool has_failed = false;
-  };
-  const bool has_submitter = job.results != 0;
-  const std::string name = join(machine::kStagedPrefix, std::to_string(agent_.line().draw()));
-  const auto staging = std::make_shared<Staging>(Staging{std::move(row), has_submitter ? 2 : 1});
-  const auto on_staged = [reports = shared_from_this(), staging, name, has_submitter](
-                             const std::string& staged, dist_agent_error_t error,
-                             std::string_view) {
-    if (staged == name && error == DIST_AGENT_OK) staging->row.staged = name;
-    staging->has_failed |= staged == name && error != DIST_AGENT_OK && has_submitter;
-    if (--staging->left == 0 && !staging->has_failed)
-      reports->add_and_send(std::move(staging->row));
-  };
-  const Nanos deadline = agent_.line().now() + Line::kPatience;
-  agent_.appenders().stage(result, deadline, on_staged, name);
-  if (has_submitter)
-    agent_.appenders().stage(result, deadline, on_staged, join(name, machine::kSecondCopy));
+  if (job.results == 0 && machine::is_inbox_name(stream_))
+    return add_row(row_of(job.hold, {.position = job.position}));
+  const bool fits = agent_.appenders().fits(result.size());
+  Entry head = agent_.new_entry(job.id);
+  head.attempt = static_cast<std::uint16_t>(job.attempt);
+  head.body = fits ? result : Bytes();
+  head.pieces_bytes = fits ? 0 : static_cast<std::uint32_t>(result.size());
+  const std::string results = results_name(job.results, job.sender);
+  Row row = row_of(job.hold, {job.position, 0, Verdict::kDone, bytes_in(results), encode(head)});
+  if (fits) return add_row(std::move(row));
+  row.large = std::make_shared<const Buffer>(result.begin(), result.end());
+  row.has_submitter = job.results != 0;
+  stage(std::move(row));
 }
 
 void JobReports::bury(const Message& job, std::string_view why, Verdict verdict) {
-  why = shortened(why, agent_.line().inline_bytes_max());
-  const auto author = std::make_shared<Author>();
-  author->on_written = [reports = shared_from_this(),
-                        row = ending_of(job, verdict, bytes_in(why))](const Written& written) {
-    if (written.error == DIST_AGENT_OK) reports->add_and_send(row);
-  };
-  Buffer headers;
-  append_bytes(bytes_of(job.headers), headers);
-  const std::uint64_t marks =
-      encode(DeadLetter{why, machine::is_inbox_name(stream_), job.is_lost}, headers);
-  const Entry head{.time_ns = job.time_ns,
-                   .id = job.id,
-                   .results = marks,
-                   .attempt = static_cast<std::uint16_t>(job.attempt)};
-  const auto data = std::make_shared<const std::string>(job.text());
-  const auto write = [&agent = agent_, author, head, headers, data,
-                      sender = std::string(job.sender),
-                      dead = stream_name(DIST_AGENT_DEAD_LETTERS, job.name)] {
-    Draft draft{.head = head,
-                .headers = headers,
-                .data = bytes_in(*data),
-                .deadline = agent.line().now() + Line::kPatience};
-    draft.head.sender = bytes_in(sender);
-    const auto appender = agent.appenders().of(dead);
-    appender->add(author, draft);
-    appender->go_on();
-  };
-  // It is also buried if that cannot be found out.
-  const auto is_held = std::make_shared<bool>(true);
-  list_jobs(
-      agent_.line(), stream_, job.hold.stream, {job.position},
-      [is_held, hold = job.hold](const machine::JobItem& now) {
-        *is_held = now.lease == hold.lease && now.ticket == hold.ticket;
-      },
-      [is_held, write] {
-        if (*is_held) write();
-      });
+  const Entry entry{.time_ns = job.time_ns,
+                    .id = job.id,
+                    .results = job.results,
+                    .headers_bytes = static_cast<std::uint16_t>(job.headers.size),
+                    .sender = bytes_in(job.sender),
+                    .body = bytes_of({job.headers.data, job.body_bytes()})};
+  const Row spent =
+      row_of(job.hold, {.position = job.position,
+                        .verdict = Verdict::kSpent,
+                        .delay = {},
+                        .error = bytes_in(shortened(why, machine::kJobErrorBytesMax))});
+  if (job.hold.restores != agent_.line().restores()) return;
+  agent::bury(agent_.line(), agent_.appenders(),
+              {.queue = stream_,
+               .id = job.hold.stream,
+               .worker = job.hold.lease,
+               .job = {entry,
+                       job.position,
+                       job.attempt,
+                       {why, machine::is_inbox_name(stream_), job.is_lost},
+                       job.hold.ticket,
+                       verdict},
+               .agent = agent_.name()},
+              [reports = shared_from_this(), spent](bool has_ended) {
+                if (!has_ended) reports->add_and_send(spent);
+              });
 }
+
+// A submitter gets a copy of its own.
+void JobReports::stage(Row row) {
+  if (row.hold.restores != agent_.line().restores()) return add_and_send(std::move(row));
+  struct Staging {
+    Row row;
+    int left = 1;
+    dist_agent_error_t error = DIST_AGENT_OK;
+    std::string whole = {};
+  };
+  row.staged = join(machine::kStagedPrefix, std::to_string(agent_.line().draw()));
+  const auto staging = std::make_shared<Staging>(Staging{row, row.has_submitter ? 2 : 1});
+  const auto on_staged = [this, kept = shared_from_this(), staging](
+                             const std::string& name, dist_agent_error_t error, std::string_view) {
+    if (error == DIST_AGENT_OK) staging->whole = name;
+    if (error != DIST_AGENT_OK) staging->error = error;
+    if (--staging->left > 0) return;
+    if (staging->error == DIST_AGENT_OK) return add_and_send(staging->row);
+    if (!staging->whole.empty()) agent_.appenders().discard(staging->whole);
+    if (staging->error != DIST_AGENT_FULL)
+      return agent_.line().later(Line::kRetryPause, [kept, staging] { kept->stage(staging->row); });
+    if (!staging->row.is_unstored) {
+      const auto end = machine::item_in<machine::Settlement>(staging->row.bytes);
+      add_and_send(
+          row_of(staging->row.hold, {.position = end.position, .verdict = Verdict::kUnstored}));
+    }
+    wait_for_space(staging->row);
+  };
+  const Nanos deadline = agent_.line().now() + Line::kPatience;
+  agent_.appenders().stage(*row.large, deadline, on_staged, row.staged);
+  if (row.has_submitter) {
+    agent_.appenders().stage(*row.large, deadline, on_staged,
+                             join(row.staged, machine::kSecondCopy));
+  }
+}
+
+// ---- requests ----
 
 void JobReports::add_row(Row row) {
   Row* const last = rows_.size() > (is_sending_ ? 1 : 0) ? &rows_.back() : nullptr;
+  const auto is_alone = [](const Row& one) { return one.large != nullptr || one.is_unstored; };
   const bool joins = last != nullptr && last->hold.stream == row.hold.stream &&
                      last->hold.lease == row.hold.lease &&
-                     last->hold.restores == row.hold.restores && last->staged.empty() &&
-                     row.staged.empty() && last->count < machine::kTakenMax &&
+                     last->hold.restores == row.hold.restores && !is_alone(*last) &&
+                     !is_alone(row) && last->count < machine::kTakenMax &&
                      last->bytes.size() + row.bytes.size() <= agent_.line().value_bytes_max();
   if (!joins) return rows_.push_back(std::move(row));
   append_bytes(row.bytes, last->bytes);
@@ -129,12 +130,6 @@ void JobReports::send() {
 }
 
 void JobReports::send_first() {
-  const auto on_end = [this, kept = shared_from_this()](const RegistryEnd& end) {
-    if (end.error < 0 || end.error == DIST_REGISTRY_SESSION_UNKNOWN) {
-      return agent_.line().later(Line::kRetryPause, [kept] { kept->send_first(); });
-    }
-    end_first(end.reader().answer().count == rows_.front().count);
-  };
   const Row& row = rows_.front();
   if (row.hold.restores != agent_.line().restores()) {
     return agent_.line().later({}, [kept = shared_from_this()] { kept->end_first(false); });
@@ -145,13 +140,79 @@ void JobReports::send_first() {
                                  .value = row.bytes,
                                  .lease = row.hold.lease,
                                  .after = row.hold.stream.value}},
-                    on_end);
+                    std::bind_front(&JobReports::on_reply, shared_from_this()));
+}
+
+void JobReports::on_reply(const RegistryEnd& end) {
+  Row& row = rows_.front();
+  const bool has_no_space = end.error == DIST_REGISTRY_NO_ROOM;
+  if (end.error == DIST_REGISTRY_COMPACTED && row.large != nullptr) {  // its pieces are missing
+    stage(std::exchange(row, {}));
+    return end_first(true);
+  }
+  if (has_no_space && row.is_unstored) {
+    wait_for_space(std::exchange(row, {}));
+    return end_first(true);
+  }
+  if (has_no_space && take_results_out()) return send_first();
+  if (has_no_space || may_pass(end.error))
+    return agent_.line().later(Line::kRetryPause,
+                               [kept = shared_from_this()] { kept->send_first(); });
+  end_first(end.reader().answer().count == row.count);
 }
 
 void JobReports::end_first(bool is_whole) {
+  if (rows_.front().is_unstored) {
+    unstored_ -= rows_.front().count;
+    pause_ = {};
+    offer_again(waiting_.size());
+  }
   rows_.pop_front();
   is_sending_ = false;
   on_confirmed_(++confirmed_, is_whole);
+  send();
+}
+
+// ---- results without space ----
+
+// The first row then reports that they wait. False: it has none.
+bool JobReports::take_results_out() {
+  Row& row = rows_.front();
+  Row results = row;
+  results.count = 0;
+  results.bytes.clear();
+  Buffer rest;
+  machine::for_each_item<machine::Settlement>(row.bytes, [&](machine::Settlement job) {
+    if (machine::has_result(job)) {
+      machine::append_item(job, results.bytes);
+      ++results.count;
+      job = {job.position, job.attempt, Verdict::kUnstored};
+    }
+    machine::append_item(job, rest);
+    return true;
+  });
+  if (results.count == 0) return false;
+  row = {row.hold, row.count, std::move(rest)};
+  wait_for_space(std::move(results));
+  return true;
+}
+
+// The member refuses such a report by itself while a disk is full, so a try costs no log entry.
+void JobReports::wait_for_space(Row row) {
+  constexpr Nanos kPauseMax = seconds(1);
+  if (!std::exchange(row.is_unstored, true)) unstored_ += row.count;
+  waiting_.push_back(std::move(row));
+  if (std::exchange(has_timer_, true)) return;
+  pause_ = std::clamp(pause_ * 2, Line::kRetryPause, kPauseMax);
+  agent_.line().later(pause_, [reports = shared_from_this()] {
+    reports->has_timer_ = false;
+    reports->offer_again(1);
+  });
+}
+
+void JobReports::offer_again(std::size_t rows) {
+  for (; rows > 0 && !waiting_.empty(); --rows, waiting_.pop_front())
+    rows_.push_back(std::move(waiting_.front()));
   send();
 }
 

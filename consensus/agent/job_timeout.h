@@ -25,8 +25,7 @@ class JobTimeout {
 
   constexpr explicit JobTimeout(Nanos of_queue = kDefault) : timeout_(of_queue) {}
 
-  // How often to look at the jobs, and at the queue's setting. A handler must learn within a
-  // second that its job is revoked.
+  // How often a worker looks at the jobs that it has. That asks nobody.
   constexpr Nanos check_interval() const {
     return std::clamp(timeout_ / 6, milliseconds(20), milliseconds(250));
   }
@@ -35,8 +34,9 @@ class JobTimeout {
   constexpr bool extends_at_start(Nanos age) const {
     return timeout_ != kDefault && age >= timeout_ / 32;
   }
-  constexpr bool extends_running(Nanos age, Nanos run_time) const {
-    return timeout_ == kDefault && run_time < kRunTimeMax && extends_waiting(age);
+  // Of a job that the program has. Until its start, it is extended whatever the timeout.
+  constexpr bool extends_running(Nanos age, Nanos run_time, bool has_started) const {
+    return (timeout_ == kDefault || !has_started) && run_time < kRunTimeMax && extends_waiting(age);
   }
   // Jobs have waited so long while the program started none, so other workers should get them.
   constexpr bool returns_waiting(Nanos stalled_for) const { return stalled_for >= timeout_; }

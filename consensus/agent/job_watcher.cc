@@ -1,5 +1,6 @@
 // Gives the results of jobs by their ids. One request waits for many jobs of a queue. When it names
-// some that have ended, the watcher reads each from the queue's kept results.
+// some that have ended, the watcher reads each from the queue's kept results, or else from its
+// dead letters, which stay longer.
 #include <algorithm>
 #include <list>
 #include <utility>
@@ -18,8 +19,10 @@ constexpr Nanos kGatherTime = milliseconds(2), kReplaceTime = milliseconds(250);
 constexpr Nanos kLookTime = seconds(10);
 
 constexpr std::string_view kUnknown =
-    "it is unknown: it never existed, its queue was removed, or its result is no longer kept; "
-    "fix: check the id and the queue's `results` setting";
+    "it is unknown: it never existed, its queue was removed, or it ended long ago; fix: check the "
+    "id";
+constexpr std::string_view kExpired =
+    "it has ended, but its result is no longer kept; fix: raise the queue's `results` setting";
 
 // The question points into `value`.
 RegistryQuestion which_have_ended(const std::string& queue, const std::set<std::uint64_t>& ids,
@@ -55,7 +58,7 @@ class JobWatcher final : public Source {
   };
   using At = std::list<Wait>::iterator;
   struct Ended {
-    std::string results;  // the stream
+    std::string stream;  // of results, or of dead letters
     std::uint64_t id = 0;
   };
 
@@ -117,7 +120,7 @@ class JobWatcher final : public Source {
 
   void read(const Ended& job) {
     line().ask({.request = {.kind = Kind::kReadJob,
-                            .key = bytes_in(job.results),
+                            .key = bytes_in(job.stream),
                             .revision = machine::Revision{job.id}}},
                [watcher = self<JobWatcher>(), job](const RegistryEnd& ended) {
                  watcher->on_result(job, ended);
@@ -125,36 +128,63 @@ class JobWatcher final : public Source {
   }
 
   void on_result(const Ended& job, const RegistryEnd& ended) {
-    if (has_ended() || end_if_refused(ended, job.results)) return;
-    if (ended.error != DIST_REGISTRY_OK && ended.error != DIST_REGISTRY_NOT_FOUND)
+    const bool is_of_results = job.stream.starts_with(machine::kEndedPrefix);
+    // A caller may not read dead letters that have old, counted ids.
+    const bool is_missing = ended.error == DIST_REGISTRY_NOT_FOUND ||
+                            (ended.error == DIST_REGISTRY_DENIED && !is_of_results);
+    if (has_ended() || (!is_missing && end_if_refused(ended, job.stream))) return;
+    if (ended.error != DIST_REGISTRY_OK && !is_missing)
       return line().later(Line::kRetryPause,
                           [watcher = self<JobWatcher>(), job] { watcher->read(job); });
-    --reads_;
+    const std::string queue = job.stream.substr(2);
     machine::AnswerReader reader = ended.reader();
     machine::LogItem item;
     const auto entry = reader.take(item) ? decode_entry(item.payload) : std::nullopt;
-    const bool is_known = entry && entry->id == job.id;
-    auto result =
-        agent().make_message(is_known && !entry->is_failure ? DIST_AGENT_REPLY : DIST_AGENT_FAILURE,
-                             job.results.substr(2), is_known ? text_in(entry->sender) : "",
-                             bytes_in(is_known ? "" : kUnknown));
-    if (is_known) {
-      result->fill(*entry, job.results, machine::StreamId{reader.answer().value},
+    const bool is_found = entry && entry->id == job.id;
+    if (!is_found && is_of_results)
+      return read({stream_name(DIST_AGENT_DEAD_LETTERS, queue), job.id});
+    --reads_;
+    MessagePointer result;
+    if (is_found && is_of_results) {
+      result = agent().make_message(entry->is_failure ? DIST_AGENT_FAILURE : DIST_AGENT_REPLY,
+                                    queue, text_in(entry->sender));
+      result->fill(*entry, job.stream, machine::StreamId{reader.answer().value},
                    item.position.value);
       result->state = !entry->is_failure                ? DIST_AGENT_JOB_DONE
                       : entry->results == kCancelledJob ? DIST_AGENT_JOB_CANCELLED
                                                         : DIST_AGENT_JOB_DEAD;
+    } else if (is_found) {
+      result = failure(queue, DIST_AGENT_JOB_DEAD, error_in(*entry));
+      result->attempt = entry->attempt;
+    } else {
+      result = reader.answer().more ? failure(queue, DIST_AGENT_JOB_EXPIRED, kExpired)
+                                    : failure(queue, DIST_AGENT_JOB_UNKNOWN, kUnknown);
     }
     result->id = job.id;
     push(std::move(result));
     read_more();
   }
 
+  MessagePointer failure(std::string_view queue, dist_agent_job_state_t state,
+                         std::string_view why) {
+    auto result = agent().make_message(DIST_AGENT_FAILURE, queue, "", bytes_in(why));
+    result->state = state;
+    return result;
+  }
+
+  // A large letter has its headers in its pieces.
+  static std::string_view error_in(const Entry& letter) {
+    const Bytes headers = letter.body.first(letter.pieces_bytes == 0 ? letter.headers_bytes : 0);
+    const std::string_view error = decode_dead_letter(letter.results, headers).error;
+    return error.empty() ? "it is a dead letter" : error;
+  }
+
   bool admits(Message& result, bool is_whole) override {
     if (is_whole) return true;
     result.kind = DIST_AGENT_FAILURE;
+    result.state = DIST_AGENT_JOB_EXPIRED;
     result.clear_body();
-    result.append(bytes_in("the job is done, but its large result was not kept"));
+    result.append(bytes_in(kExpired));
     return true;
   }
 
@@ -192,8 +222,10 @@ dist_agent_error_t await_result(Agent& agent, const std::string& queue, std::uin
   const auto error = watcher->next(look.answer().count > 0 ? soon() : deadline, result);
   watcher->close();
   if (error == DIST_AGENT_TIMEOUT) return fail(error, job + " has not ended");
-  if (error != DIST_AGENT_OK || result->state != DIST_AGENT_JOB_UNKNOWN) return error;
-  return fail(DIST_AGENT_NOT_FOUND, join(job, ": ", kUnknown));
+  if (error != DIST_AGENT_OK) return error;
+  const bool is_kept =
+      result->state != DIST_AGENT_JOB_UNKNOWN && result->state != DIST_AGENT_JOB_EXPIRED;
+  return is_kept ? error : fail(DIST_AGENT_NOT_FOUND, join(job, ": ", result->text()));
 }
 
 }  // namespace ringroad::agent

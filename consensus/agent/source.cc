@@ -188,13 +188,15 @@ void Source::notify(std::function<void()> on_ready) {
   on_ready_ = std::move(on_ready);
   if (!on_ready_) return;
   agent().line().never_doze();
-  on_demand(machine::kTakenMax);  // an event loop takes all that comes
+  on_demand(machine::kTakenMax, 0);  // an event loop takes all that comes
   if (is_ready()) on_ready_();
 }
 
 // A call that nobody waits for any more is left out.
-dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::size_t wanted) {
-  on_demand(waiters_ + std::min<std::size_t>(wanted, machine::kTakenMax));
+dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::size_t wanted,
+                                bool starts) {
+  const std::size_t asked = waiters_ + std::min<std::size_t>(wanted, machine::kTakenMax);
+  on_demand(asked, asked);
   if (queue_.empty()) agent_->live().end_gathering();
   for (;;) {
     if (queue_.empty() || !is_ready() || agent_->line().is_interrupted()) {
@@ -213,7 +215,7 @@ dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::si
     on_expired(*std::exchange(message, nullptr));
   }
   if (message->missed != 0) agent_->line().count(host::Loss::kMissedEvents, message->missed);
-  on_start(*message);
+  on_handed_out(*message, starts);
   message->source = shared_from_this();
   return DIST_AGENT_OK;
 }

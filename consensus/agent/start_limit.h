@@ -21,10 +21,16 @@ class StartLimit {
   static Nanos ahead_max(Nanos write_time) { return kAheadMax + write_time * 3; }
 
   std::size_t jobs() const { return jobs_; }
+  // Of the handlers that have run at once, those that so many started jobs leave free.
+  std::size_t free_handlers(std::size_t started) const {
+    return handlers_ - std::min(handlers_, started);
+  }
   // How many it may hold, started or reserved, if its window allows.
   std::size_t held_max() const { return held_max_; }
 
-  // `handlers` run or ask for a job. `is_starved`: none is ready, though the worker has some.
+  // So many run or ask for a job now.
+  void count_handlers(std::size_t handlers) { handlers_ = std::max(handlers_, handlers); }
+  // `handlers` run or would take a job. `is_starved`: none is ready, though the worker has some.
   void on_demand(std::size_t handlers, bool is_starved) {
     if (is_starved && std::exchange(was_quick_, false)) jobs_ *= 2;
     jobs_ = std::min<std::size_t>(std::max(jobs_, handlers), machine::kTakenMax);
@@ -36,7 +42,7 @@ class StartLimit {
     if (was_quick_ && held_max_ < machine::kTakenMax) ++held_max_;
   }
   // Jobs were too far ahead.
-  void reset(std::size_t handlers) { jobs_ = std::max<std::size_t>(handlers, 1); }
+  void reset(std::size_t handlers) { handlers_ = jobs_ = std::max<std::size_t>(handlers, 1); }
   // They were returned, since another worker may be idle.
   void on_returned(std::size_t handlers) {
     reset(handlers);
@@ -46,7 +52,7 @@ class StartLimit {
  private:
   static constexpr Nanos kQuick = milliseconds(20), kAheadMax = milliseconds(250);
 
-  std::size_t jobs_ = 1, held_max_ = machine::kTakenMax;
+  std::size_t jobs_ = 1, handlers_ = 1, held_max_ = machine::kTakenMax;
   bool was_quick_ = false;
 };
 

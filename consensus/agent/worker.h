@@ -2,27 +2,29 @@
 //
 //   await work ─> claim ─> read ─> reserved ─> start confirmed ─> ready ─> running ─> report
 //
-// A claim starts as many jobs as start_limit.h allows, and those are ready at once.
+// A claim starts as many jobs as start_limit.h allows, and those are ready at once. Those for which
+// no handler is free start ahead: they keep their attempts if the worker is lost (machine/queue.h).
 //
 // Invariants: jobs reach the program in the order of their claims. In `held_back_`, the reserved
 // jobs are the last ones.
 //
-// Files: worker.cc (answers, the window), worker_calls.cc, worker_claims.cc (getting jobs).
+// Files: worker.cc (answers, the window), worker_calls.cc, worker_claims.cc (getting jobs),
+// worker_timeouts.cc (extending jobs, and learning that they are revoked).
 #pragma once
 
 #include "consensus/agent/job_reports.h"
 #include "consensus/agent/job_timeout.h"
+#include "consensus/agent/request_source.h"
 #include "consensus/agent/start_limit.h"
 
 namespace ringroad::agent {
 
-// As is_revoked(), but the program is not told. So a late result of a job still counts.
-bool has_lost(Agent& agent, const Message& message);
+inline bool is_job(const MessagePointer& message) { return message->kind == DIST_AGENT_JOB; }
 
-class Worker final : public Source {
+class Worker final : public RequestSource {
  public:
   Worker(std::shared_ptr<Agent> agent, std::string service, std::string queue, std::uint32_t window)
-      : Source(std::move(agent)),
+      : RequestSource(std::move(agent)),
         service_(std::move(service)),
         stream_(std::move(queue)),
         window_(window) {}
@@ -31,23 +33,16 @@ class Worker final : public Source {
 
   void on_named() override { go_on(); }
   void on_note(const Address& from, const Note& note) override;
-  dist_agent_error_t answer(const Message& message, Note::Type type, Bytes data) override;
-  dist_agent_error_t give_up(const Message& job, const Failure& failure) override;
-  dist_agent_error_t extend(const Message& job) override;
-  void on_release(const Message& message) override;
   void on_withdrawn(Message& call, Note::Type why) override;
-  std::uint64_t revocations() override;
-  // The program has kept a job waiting, and its handler may start only now. The job's timeout and
-  // its run time (job_timeout.h) begin anew.
-  void restart(const Message& job);
 
  private:
   // The jobs of the latest claim. Those from `next` to before `end` are not read yet.
   struct Batch {
-    machine::Claimed claimed;
-    Hold hold;
-    std::uint64_t next = 0, started_end = 0, end = 0;
-    Nanos claimed_at;
+    machine::Claimed claimed = {};
+    Hold hold = {};
+    std::uint64_t next = 0, ahead_from = 0, started_end = 0, end = 0;
+    Nanos claimed_at = {};
+    std::uint64_t holds_checked = 0;
     std::map<std::uint64_t, std::string> errors = {};
   };
 
@@ -58,24 +53,35 @@ class Worker final : public Source {
   void on_close() override;
   bool admits(Message& job, bool is_whole) override;
   void on_whole(MessagePointer message) override;
-  void on_demand(std::size_t wanted) override;
-  void on_start(Message& message) override;
-  void start_timeout(Message& job, Nanos now);
+  dist_agent_error_t send_result(const Message& request, Note::Type type, Bytes data) override;
+  dist_agent_error_t send_failure(const Message& request, const Failure& failure) override;
+  Failure unanswered() const override;
+  void on_demand(std::size_t wanted, std::size_t asked) override;
+  void on_take(Message& request) override;
   void decline(const Message& message);
   std::uint64_t report(const Message& job, machine::Verdict verdict);
   void forget(const Message& job);
   void go_on();
   void note_closing();
+  std::size_t free_handlers() const { return starts_.free_handlers(open_ - reserved_); }
   void start_more();
   void on_confirmed(std::uint64_t request, bool is_whole);
   void reserve_again(Message& job);
   void hold_back_ready();
   void return_held_back();
+
+  // worker_timeouts.cc
+  void on_start(Message& request) override;
+  void send_extension(Message& job) override;
   void renew(Message& job, Nanos now);
+  bool has_jobs() const { return is_taking_ || (is_closed() ? running_ : open_) > 0; }
   void check_after(Nanos pause);
-  void ask_for_timeout();
+  void check();
+  void await_revocation();
+  void on_revocation(const RegistryEnd& end);
   bool is_overdue(Nanos taken_at, Nanos now);
-  void check_jobs(Nanos now);
+  void extend_running(Nanos now);
+  void check_waiting(Nanos now);
   void check_holds();
 
   // worker_calls.cc
@@ -92,7 +98,8 @@ class Worker final : public Source {
   void maybe_ask();
   void await_work();
   void claim();
-  void on_claimed(const machine::Claimed& claimed, Hold hold, std::uint64_t starting);
+  void on_claimed(const machine::Claimed& claimed, Batch batch, std::uint64_t starting,
+                  std::uint64_t ahead);
   void read_batch();
   void on_entry(machine::StreamId stream, const machine::LogItem& item);
   void reserve_unread();
@@ -106,15 +113,19 @@ class Worker final : public Source {
   std::uint32_t open_ = 0, reserved_ = 0;  // jobs that are read and have no answer
   std::uint64_t alone_ = 0;                // the position of one of them that runs alone
   std::deque<MessagePointer> held_back_;
-  std::vector<Message*> running_;  // the program's jobs; each is answered before it is freed
+  std::uint32_t running_ = 0;  // of the open jobs, those that the program has
   StartLimit starts_;
   JobTimeout timeout_;
   Nanos last_start_;
-  bool is_checking_ = false, is_checking_holds_ = false;
   bool is_hungry_ = false;     // the program has asked, and got nothing since
   bool has_returned_ = false;  // jobs that had to wait, and has started none since
   std::size_t wanted_ = 0;     // how many it asked for
-  std::uint64_t revocations_ = 0;
+
+  std::optional<Line::Timer> check_timer_;  // while it has jobs
+  Hold latest_hold_, watched_;
+  std::uint64_t watch_tag_ = 0, watched_index_ = 0;  // of the log: it knows the revocations so far
+  std::uint64_t revocation_news_ = 0;                // counts the replies that may tell of one
+  bool is_checking_holds_ = false;
 
   bool is_checking_calls_ = false;
   std::set<Address> idle_askers_;

@@ -51,7 +51,7 @@ void Worker::close_call(const Message& call) { agent().open_calls.erase({call.ca
 // kNotServed: the caller's lease has ended. If it was only suspended, it may call again.
 void Worker::on_withdrawn(Message& call, Note::Type why) {
   if (call.source != nullptr) {
-    call.is_revoked |= why != Note::Type::kRecall;
+    if (why != Note::Type::kRecall) revoke(call);
     return;
   }
   if (why != Note::Type::kAbandon)
@@ -93,21 +93,16 @@ void Worker::tell_idle() {
 }
 
 dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes data) {
-  // The handler may have stopped early, and a caller that was only cut off still waits.
-  if (type == Note::Type::kReply && call.knows_revoked) {
-    type = Note::Type::kFailure;
-    data = bytes_in("the call was revoked while it ran, since its caller seemed to be gone");
-  }
-  call.is_answered = type != Note::Type::kPart;
+  const bool is_last = type != Note::Type::kPart;
   const std::uint32_t part = call.parts++;
-  const Nanos now = line().now(), deadline = call.is_revoked ? now : call.deadline;
+  const Nanos now = line().now(), deadline = call.progress.is_revoked() ? now : call.deadline;
   const bool has_space = line().await_space(std::min(deadline, now + kReplyPatience), [&] {
     return line().courier().room(call.caller, line().now()) == Room::kFree &&
            agent().reliable_sender().has_space(call.caller, call.call);
   });
   // A caller that lost its lease may still wait, so it gets at least the end of the call.
-  if (has_space || call.is_answered) {
-    const bool is_whole = has_space && !call.is_revoked && !call.has_lost_part;
+  if (has_space || is_last) {
+    const bool is_whole = has_space && !call.progress.is_revoked() && !call.has_lost_part;
     const Note::Type sent = has_space ? type : Note::Type::kFailure;
     const Nanos retry_time =
         ReliableSender::kRetryTime + Nanos{agent().presence().recent_revision(now)};
@@ -119,10 +114,10 @@ dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes dat
                              .part = part,
                              .name = bytes_in(service_),
                              .data = has_space ? data : bytes_in("the reply could not be sent")}),
-        call.is_answered ? call.deadline : deadline);
+        is_last ? call.deadline : deadline);
   }
   // Only now, or a question during the wait would be answered with "it never arrived".
-  if (call.is_answered) close_call(call);
+  if (is_last) close_call(call);
   if (has_space) return DIST_AGENT_OK;
   call.has_lost_part = true;
   return fail(DIST_AGENT_NO_RECEIVER, join("the reply does not reach ", call.sender,

@@ -10,7 +10,7 @@ namespace ringroad::agent {
 
 namespace {
 
-// Jobs that are done sooner cost no question for their queue's timeout.
+// Jobs that are done sooner cost no query for revocations and their queue's timeout.
 constexpr Nanos kFirstCheck = milliseconds(20);
 constexpr std::uint32_t kTicketFirst = 1U << 31;
 
@@ -18,7 +18,7 @@ constexpr std::uint32_t kTicketFirst = 1U << 31;
 
 std::uint32_t Worker::room() const {
   const auto most = static_cast<std::uint32_t>(std::min<std::size_t>(window_, starts_.held_max()));
-  return most - std::min(most, open_);
+  return most - std::min(most, open_ + reports_->unstored());
 }
 
 // An inbox claims nothing ahead of a report that gives an earlier message back.
@@ -51,34 +51,48 @@ void Worker::claim() {
   const Hold hold{queue_id_, agent().presence().lease(), kTicketFirst | ++agent().claims};
   const std::uint64_t starting =
       reserved_ > 0 ? 0 : starts_.jobs() - std::min<std::size_t>(starts_.jobs(), open_);
+  const std::uint64_t ahead = starting - std::min<std::uint64_t>(starting, free_handlers());
+  Buffer value;
+  if (ahead > 0) machine::append_item(machine::PositionItem{ahead}, value);
   const machine::Request request{.kind = Kind::kClaim,
                                  .key = bytes_in(stream_),
+                                 .value = value,
                                  .revision = machine::Revision{hold.ticket},
                                  .lease = hold.lease,
                                  .position = machine::LogPosition{starting},
                                  .after = queue_id_.value,
                                  .limit = room()};
-  line().ask({.request = request},
-             [worker = self<Worker>(), hold, starting](const RegistryEnd& end) {
-               const auto claimed = machine::Claimed::of(end.reader().answer());
-               worker->may_have_jobs_ = claimed.has_more;
-               if (end.error != DIST_REGISTRY_OK || claimed.jobs.count == 0)
-                 return worker->finish_asking(end.error);
-               worker->on_claimed(claimed, hold, starting);
-             });
+  line().ask({.request = request}, [worker = self<Worker>(),
+                                    batch = Batch{.hold = hold, .holds_checked = revocation_news_},
+                                    starting, ahead](const RegistryEnd& end) {
+    const auto claimed = machine::Claimed::of(end.reader().answer());
+    worker->may_have_jobs_ = claimed.has_more;
+    if (end.error != DIST_REGISTRY_OK || claimed.jobs.count == 0)
+      return worker->finish_asking(end.error);
+    worker->on_claimed(claimed, batch, starting, ahead);
+  });
 }
 
-void Worker::on_claimed(const machine::Claimed& claimed, Hold hold, std::uint64_t starting) {
+// The cluster does not start a job ahead that has to run alone.
+void Worker::on_claimed(const machine::Claimed& claimed, Batch batch, std::uint64_t starting,
+                        std::uint64_t ahead) {
   const machine::Taken& jobs = claimed.jobs;
-  hold.restores = line().restores();
-  const std::uint64_t end = jobs.first + jobs.count;
-  batch_ = {claimed, hold, jobs.first, std::min(jobs.first + starting, end), end, line().now()};
-  if (!std::exchange(is_checking_, true)) check_after(kFirstCheck);
+  batch.claimed = claimed;
+  batch.hold.restores = line().restores();
+  batch.next = jobs.first;
+  batch.end = jobs.first + jobs.count;
+  batch.ahead_from = std::min(jobs.first + starting - ahead, batch.end);
+  batch.started_end =
+      claimed.runs_alone ? batch.ahead_from : std::min(jobs.first + starting, batch.end);
+  batch.claimed_at = line().now();
+  latest_hold_ = batch.hold;
+  batch_ = std::move(batch);
+  if (!check_timer_) check_after(kFirstCheck);
   std::vector<std::uint64_t> retried(jobs.attempt > 1 ? jobs.count : 0);
   std::iota(retried.begin(), retried.end(), jobs.first);
   const auto worker = self<Worker>();
   list_jobs(
-      line(), stream_, hold.stream, retried,
+      line(), stream_, batch_.hold.stream, retried,
       [worker](const machine::JobItem& job) {
         worker->batch_.errors[job.position] = text_in(job.error);
       },
@@ -123,6 +137,8 @@ void Worker::on_entry(machine::StreamId stream, const machine::LogItem& item) {
   job->is_last_attempt = jobs.attempt >= jobs.attempts_max;
   job->is_spent = jobs.attempt > jobs.attempts_max;
   job->is_reserved = job->position >= batch_.started_end;
+  job->is_ahead = job->position >= batch_.ahead_from;
+  job->holds_checked = batch_.holds_checked;
   if (!batch_.errors.empty()) job->set_last_error(batch_.errors[job->position]);
   batch_.next = job->position + 1;
   if (is_closed()) return decline(*job);

@@ -209,7 +209,7 @@ dist_agent_error_t append_by_subject(Agent& agent, const std::string& topic, boo
                 .data = bytes_of(events[i]),
                 .deadline = deadline,
                 .options = options};
-    if (are_jobs) draft.head.id = ++agent.last_job;
+    if (are_jobs) draft.head.id = agent.take_job_ids(topic, 1);
     return draft;
   };
   const auto error = append_each(agent, stream_name(DIST_AGENT_TOPIC, topic), events.size(),
@@ -309,11 +309,10 @@ dist_agent_error_t submit(Agent& agent, const std::string& queue,
                           const WriteOptions& options, Nanos deadline,
                           dist_agent_written_t& written) {
   if (const auto error = results ? results->expect_results(deadline) : DIST_AGENT_OK) return error;
-  Entry model = agent.new_entry(agent.last_job + 1);
+  const std::string stream = stream_name(DIST_AGENT_QUEUE, queue);
+  Entry model = agent.new_entry(agent.take_job_ids(stream, jobs.size()));
   model.results = results ? results->results() : 0;
-  agent.last_job += jobs.size();
-  const auto error =
-      append(agent, stream_name(DIST_AGENT_QUEUE, queue), model, jobs, deadline, written, options);
+  const auto error = append(agent, stream, model, jobs, deadline, written, options);
   const bool is_duplicate = error == DIST_AGENT_OK && written.count < jobs.size();
   if (!is_duplicate) written.first = model.id;
   return error;
@@ -326,10 +325,10 @@ dist_agent_error_t begin_write(Agent& agent, dist_agent_stream_t kind, const std
   if (is_topic && agent.routes().known(name, agent.line().now()) != Route::kDurable)
     return fail(DIST_AGENT_NOT_FOUND, "topic " + name + " is not known to be kept");
   if (const auto error = results ? results->expect_results(deadline) : DIST_AGENT_OK) return error;
-  Entry model = agent.new_entry(is_topic ? 0 : agent.last_job + 1);
+  const std::string stream = stream_name(kind, name);
+  Entry model = agent.new_entry(is_topic ? 0 : agent.take_job_ids(stream, entries.size()));
   model.results = results ? results->results() : 0;
-  agent.last_job += is_topic ? 0 : entries.size();
-  const auto write = std::make_shared<Write>(agent.shared_from_this(), stream_name(kind, name));
+  const auto write = std::make_shared<Write>(agent.shared_from_this(), stream);
   agent.sources.insert(receipt = write);
   write->begin(model, entries, options, deadline);
   return DIST_AGENT_OK;
@@ -362,8 +361,9 @@ dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, 
     } else if (!receipts->has_room()) {
       error = fail(DIST_AGENT_FULL, "32 MiB of posts are not kept yet, or receipts not read");
     } else {
-      head.id = one.kind == DIST_AGENT_TOPIC ? 0 : ++agent.last_job;
-      const auto appender = agent.appenders().of(stream_name(one.kind, one.name));
+      const std::string stream = stream_name(one.kind, one.name);
+      head.id = one.kind == DIST_AGENT_TOPIC ? 0 : agent.take_job_ids(stream, 1);
+      const auto appender = agent.appenders().of(stream);
       appender->add(receipts->author(), {head, headers, data, one.token,
                                          (one.flags & DIST_AGENT_IF_LAST) != 0
                                              ? std::min(one.last, machine::kKeptBytesMax) + 1

@@ -440,7 +440,8 @@ void RegistryClient::on_restore() {
     if (awaits_entries) {
       end(place, DIST_REGISTRY_TIMED_OUT);
     } else if (call.kind == Kind::kSeek || call.kind == Kind::kDeliver ||
-               call.kind == Kind::kAcknowledge || call.kind == Kind::kReport) {
+               call.kind == Kind::kAcknowledge || call.kind == Kind::kReport ||
+               call.kind == Kind::kBuryJob) {
       end(place, DIST_REGISTRY_SESSION_UNKNOWN);
     }
   }

@@ -97,6 +97,7 @@ std::string describe(const machine::Request& request) {
     case machine::Kind::kSetQueue:
       return absl::StrCat("change the rules of ", key);
     case machine::Kind::kBury:
+    case machine::Kind::kBuryJob:
       return absl::StrCat("bury a job of ", key);
     case machine::Kind::kDeleteLetter:
       return absl::StrCat("delete an entry of ", key);

@@ -28,10 +28,12 @@
 //                  removed, `skip` counts the entries that it had not read there
 //   list streams   streams (stream_items.h); `next` counts the members
 //   list losses    as read log, with the number of lost entries and the stream's name
-//   read job       as read stream. kNotFound: the entries up to `next` may have it, unindexed
+//   read job       as read stream. kNotFound: the entries up to `next` may have it, unindexed.
+//                  `more` then says that the queue of that name once had the job
 //   list jobs      jobs (job_items.h)
 //   list queues    queues (job_items.h)
 //   await ends     ids, as positions
+//   await revocation  none; `value` is the queue's timeout in ns, and `next` the applied index
 #pragma once
 
 #include "consensus/machine/request.h"

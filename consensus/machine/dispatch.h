@@ -36,6 +36,11 @@ constexpr bool is_stale(const WorkerRecord& worker, Nanos now) {
 inline std::uint32_t attempts_allowed(const Stream& queue, const JobRecord& job) {
   return std::min(queue.keep.attempts_max + job.excused, kAttemptsMax);
 }
+inline constexpr std::uint8_t kExcusedMax = 250;
+// Whether the job can get a further attempt.
+inline bool may_excuse(const Stream& queue, const JobRecord& job) {
+  return job.excused < kExcusedMax && attempts_allowed(queue, job) < kAttemptsMax;
+}
 
 // For one worker, at one moment.
 class Dispatch {
@@ -73,12 +78,11 @@ class Dispatch {
   }
   // Whether a job that this worker fails gets another attempt for that.
   bool excuses(const Stream& queue, const JobRecord& job) const {
-    return is_doubted() && job.excused < kExcusedMax && attempts_allowed(queue, job) < kAttemptsMax;
+    return is_doubted() && may_excuse(queue, job);
   }
 
  private:
   static constexpr Nanos kHeadStart = milliseconds(200);
-  static constexpr std::uint8_t kExcusedMax = 250;
 
   bool is_doubted() const { return excuses_ && has_healthy_peer_ && is_failing(own_); }
   bool is_limited() const {

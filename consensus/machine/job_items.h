@@ -30,6 +30,11 @@ inline std::uint64_t job_id_of(Bytes payload) {
   return payload.size() < 16 ? 0 : load_le<std::uint64_t>(&payload[8]);
 }
 
+// Drawn ids stay below 2^53 for readers of JSON, and above the counted ones in old stored data.
+inline constexpr std::uint64_t kJobIdsFirst = 2'000'000'000'000'000;
+// A job with such an idempotency key is a dead letter that is submitted again.
+inline constexpr std::string_view kResubmitKeys = "ringroad.dead.";
+
 inline constexpr std::size_t kSubjectBytesMax = 4096;
 inline constexpr std::uint64_t kAnyPosition = ~std::uint64_t{0};
 
@@ -242,7 +247,7 @@ void code(C& c, Q& q) {
   code_sized(c, q.name, kStreamNameBytesMax);
 }
 
-// A spent job's end, and its dead letter. The letter takes over the job's pieces.
+// A job's end, and its dead letter. The leader's letter takes over the job's pieces.
 struct Burial {
   Settlement end;
   EntryItem letter;
@@ -253,5 +258,8 @@ void code(C& c, B& b) {
   code(c, b.end);
   code(c, b.letter);
 }
+
+// Of an answer to `bury job` with kOk. False: the command has only prepared the burial.
+constexpr bool has_buried(const Answer& answer) { return answer.count == 1 && answer.value == 0; }
 
 }  // namespace ringroad::machine

@@ -25,8 +25,8 @@ class Leases : public Deadlines<LeaseId, Lease> {
 
   void attach(LeaseId id, const Blob& key);
   void detach(LeaseId id, const Blob& key);
-  // The first of its keys in order; nullptr when it has none.
-  const Blob* first_key(LeaseId id) const;
+  // The first of its keys from `from` on; nullptr when it has none.
+  const Blob* first_key(LeaseId id, const Blob& from = {}) const;
   // Whether the jobs of that lease are safe from their timeouts, because its node is restarting.
   bool is_restarting(LeaseId id, Nanos uptime) const;
 

@@ -40,6 +40,13 @@ struct PayloadBody {
   Bytes headers, data;
 };
 
+// Whether a job's end has more than a head, and so needs space.
+inline bool has_result(const Settlement& end) {
+  if (end.verdict != Verdict::kDone || end.result.empty()) return false;
+  const auto body = PayloadBody::of(end.result);
+  return !body || !body->headers.empty() || !body->data.empty();
+}
+
 inline std::string mirrored_payload(std::uint64_t time_ns, Revision revision, std::uint64_t what,
                                     std::string_view subject, Bytes data) {
   constexpr std::string_view kSender = "ringroad.registry";

@@ -220,14 +220,26 @@ Answer await_jobs(const State& state, const Request& request) {
   return {.count = 1, .value = queue->id.value};
 }
 
+// The replica knows when there is news for the worker (consensus/replica/revocations.h).
+Result await_revocation(const State& state, const Request& request) {
+  const Stream* const queue = state.streams.find(request.key);
+  if (queue == nullptr || queue->id.value != request.after)
+    return {.answer = {.status = Status::kNotFound}};
+  return {.answer = {.count = 1, .value = static_cast<std::uint64_t>(queue->keep.patience.count)},
+          .next = {state.applied.value}};
+}
+
 // As read_stream().
 Result read_job(const State& state, const Request& request) {
   const Stream* const stream = state.streams.find(request.key);
-  if (stream == nullptr) return {.answer = {.status = Status::kNotFound}};
-  if (const auto position = state.streams.position_of_job(*stream, request.revision.value)) {
+  const std::uint64_t id = request.revision.value;
+  if (const auto position = stream == nullptr ? 0 : state.streams.position_of_job(*stream, id))
     return {.answer = {.count = 1, .value = stream->id.value}, .next = {position}};
-  }
-  return {.answer = {.status = Status::kNotFound, .value = stream->id.value},
+  const Stream* const queue =
+      state.streams.find(bytes_in(std::string("q").append(text_in(request.key).substr(1))));
+  const bool is_known = queue != nullptr && state.streams.has_had_job(*queue, id);
+  if (stream == nullptr) return {.answer = {.status = Status::kNotFound, .more = is_known}};
+  return {.answer = {.status = Status::kNotFound, .more = is_known, .value = stream->id.value},
           .next = {stream->unindexed_until < stream->first ? 0 : stream->unindexed_until}};
 }
 
@@ -356,6 +368,8 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
     case Kind::kAwaitJobs:
     case Kind::kAwaitWork:
       return {.answer = await_jobs(state, request), .next = {.skip = state.level.value}};
+    case Kind::kAwaitRevocation:
+      return await_revocation(state, request);
     case Kind::kReadJob:
       return read_job(state, request);
     case Kind::kListJobs:

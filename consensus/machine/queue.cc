@@ -14,11 +14,18 @@ namespace {
 
 using Phase = JobRecord::Phase;
 
+bool is_left_to_leader(const JobRecord& job, const Rules& rules) {
+  return job.is_spent && rules.ends_jobs_once;
+}
+
 // 0: none.
-std::uint64_t first_returned(const Stream& inbox, const JobRecords& records) {
+std::uint64_t first_returned(const Stream& inbox, const StreamTables& tables) {
+  const JobRecords& records = tables.jobs;
   for (auto at = records.map().lower_bound(EntryKey{inbox.id, 0});
        at != records.map().end() && at->first.first == inbox.id; ++at) {
-    if (at->second.phase != Phase::kHeld) return at->first.second;
+    if (at->second.phase != Phase::kHeld && !is_left_to_leader(at->second, tables.rules))
+      return at->first.second;
+    if (at->second.is_spent) tables.work.add(1);
   }
   return 0;
 }
@@ -59,7 +66,8 @@ Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease
                   (queue.is_inbox ? queue.held.size() / 8 : 0));
   const Dispatch dispatch(queue, queue.is_inbox ? kNoLease : lease, now, tables.rules);
   const auto fits = [&](const JobRecord& job) {
-    return job.phase == Phase::kReady && dispatch.may_have(job);
+    return job.phase == Phase::kReady && !is_left_to_leader(job, tables.rules) &&
+           dispatch.may_have(job);
   };
   most = std::min<std::uint64_t>({most, dispatch.jobs_max(), queue.starts_allowed()});
   if (dispatch.prefers_new_jobs()) {
@@ -67,7 +75,7 @@ Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease
       return fresh;
   }
   const std::uint64_t first =
-      queue.is_inbox ? first_returned(queue, tables.jobs) : tables.jobs.find_ready(queue.id, fits);
+      queue.is_inbox ? first_returned(queue, tables) : tables.jobs.find_ready(queue.id, fits);
   if (first == 0) return new_jobs(queue, tables, most, dispatch);
   auto at = tables.jobs.map().find(EntryKey{queue.id, first});
   const JobRecord& model = at->second;
@@ -105,17 +113,31 @@ JobItem describe_job(const Stream& queue, const StreamTables& tables, std::uint6
     job.error = record->error.bytes();
     if (record->phase < Phase::kReady) job.state = JobState::kDelayed;
     if (record->phase == Phase::kInGroup) job.state = JobState::kRunning;
-    job.due_in =
-        record->phase == Phase::kUndated ? record->due : std::max(record->due - now, Nanos{});
+    if (!record->is_spent) {
+      job.due_in =
+          record->phase == Phase::kUndated ? record->due : std::max(record->due - now, Nanos{});
+    }
   }
   if (const auto held = queue.held.find(position); held != queue.held.end()) {
     const JobHold& hold = held->second;
-    job.state = hold.has_started ? JobState::kRunning : JobState::kReserved;
-    job.attempts = hold.attempt - (hold.has_started ? 0 : 1);
+    job.state = hold.has_started() ? JobState::kRunning : JobState::kReserved;
+    job.attempts = hold.attempt - (hold.has_started() ? 0 : 1);
     job.ticket = hold.ticket;
     job.lease = hold.lease;
   }
   return job;
+}
+
+bool may_bury(const Stream& queue, const StreamTables& tables, const Request& request,
+              const Settlement& end) {
+  if (request.kind == Kind::kBury) {
+    const JobRecord* const job = tables.jobs.find({queue.id, end.position});
+    return job != nullptr && job->is_spent;
+  }
+  if (!queue.is_scheduled || !keeps(queue, tables, end.position)) return false;
+  const auto held = queue.held.find(end.position);
+  if (held == queue.held.end()) return request.lease == kNoLease;
+  return held->second.lease == request.lease && held->second.ticket == end.attempt;
 }
 
 void Queue::upgrade() {
@@ -145,15 +167,16 @@ void Queue::delay_last(Nanos delay) {
   advance_next();
 }
 
-void Queue::give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket,
-                     std::uint64_t starting) {
+void Queue::give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket, std::uint64_t starting,
+                     std::uint64_t ahead) {
   const bool are_new =
       jobs.first == queue_.next && !tables_.tasks.has(queue_.id, TaskKind::kAdvanceQueue);
   tables_.work.add(jobs.count * kLookupWork);
   for (std::uint64_t at = jobs.first; at < jobs.first + jobs.count; ++at) {
-    queue_.held.insert(
-        queue_.held.end(),
-        {at, {jobs.attempt, lease, timeout_at(), ticket, at - jobs.first < starting}});
+    const auto phase = at - jobs.first >= starting           ? JobHold::Phase::kReserved
+                       : at - jobs.first >= starting - ahead ? JobHold::Phase::kAhead
+                                                             : JobHold::Phase::kStarted;
+    queue_.held.insert(queue_.held.end(), {at, {jobs.attempt, lease, timeout_at(), ticket, phase}});
     if (auto record = are_new ? std::nullopt : tables_.jobs.take({queue_.id, at})) {
       record->phase = Phase::kHeld;
       tables_.jobs.add({queue_.id, at}, *std::move(record));
@@ -174,7 +197,7 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
   tables_.work.add(2 * kLookupWork);
   if (ends_job(job.verdict)) {
     const bool had_record = tables_.jobs.take({queue_.id, job.position}).has_value();
-    if (queue_.held.erase(job.position) == 0 && !had_record) return planted(Bug::kResultRepeated);
+    if (!end_hold(job.position, lease) && !had_record) return planted(Bug::kResultRepeated);
     erase({job.position, job.position}, pieces_bytes);
     count(lease, job.verdict == Verdict::kDone   ? Outcome::kSuccess
                  : job.verdict == Verdict::kDead ? Outcome::kFailure
@@ -187,14 +210,19 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
   if ((hold.lease != lease || hold.ticket != job.attempt) && !planted(Bug::kGivenBackByAnother)) {
     return false;
   }
-  if (job.verdict == Verdict::kWorking || job.verdict == Verdict::kWaiting) {
-    hold.has_started = job.verdict == Verdict::kWorking;
-    hold.due = timeout_at();
+  if (keeps_hold(job.verdict)) {
+    set_phase(hold, job.verdict == Verdict::kWorking   ? JobHold::Phase::kStarted
+                    : job.verdict == Verdict::kWaiting ? JobHold::Phase::kReserved
+                    : job.verdict == Verdict::kAhead   ? JobHold::Phase::kAhead
+                                                       : JobHold::Phase::kUnstored);
     return true;
   }
   const bool has_failed = job.verdict == Verdict::kFailed || job.verdict == Verdict::kRetry;
-  JobRecord record = release(job.position, has_failed);
-  if (job.verdict == Verdict::kPassed) {
+  JobRecord record = release(job.position, has_failed || job.verdict == Verdict::kSpent, lease);
+  if (job.verdict == Verdict::kSpent) {
+    record.is_spent = true;
+    record.error = Blob(job.error);
+  } else if (job.verdict == Verdict::kPassed) {
     // Or jobs that no worker wants would keep all of them from the others.
     record.phase = record.passes == 0 ? Phase::kReady : Phase::kUndated;
     record.due =
@@ -206,16 +234,15 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
   } else {
     use_credit(-1);
   }
-  if (!planted(Bug::kReturnedJobDropped))
-    tables_.jobs.add({queue_.id, job.position}, std::move(record));
+  if (!planted(Bug::kReturnedJobDropped)) put_back(job.position, std::move(record));
   return true;
 }
 
 // Before the worker's failure is counted. Invariant: the job is ready.
-void Queue::end_attempt(JobRecord& job, LeaseId worker, bool may_excuse) {
+void Queue::end_attempt(JobRecord& job, LeaseId worker, bool judges_worker) {
   if (!tables_.rules.keeps_spent) return;
   tables_.work.add(queue_.workers.size() / 64);
-  if (may_excuse && Dispatch(queue_, worker, now_, tables_.rules).excuses(queue_, job))
+  if (judges_worker && Dispatch(queue_, worker, now_, tables_.rules).excuses(queue_, job))
     ++job.excused;
   job.is_spent = job.attempts >= attempts_allowed(queue_, job);
 }
@@ -276,7 +303,7 @@ void Queue::refill_credit() {
 
 bool Queue::cancel(std::uint64_t position, std::uint64_t pieces_bytes) {
   if (describe_job(queue_, tables_, position, now_).state == JobState::kGone) return false;
-  queue_.held.erase(position);
+  end_hold(position, kNoLease);
   tables_.jobs.take({queue_.id, position});
   erase({position, position}, pieces_bytes);
   return true;
@@ -285,17 +312,23 @@ bool Queue::cancel(std::uint64_t position, std::uint64_t pieces_bytes) {
 // The job has waited for a lease or a timeout already, so there is no backoff.
 void Queue::take_back(std::uint64_t position, bool has_died) {
   const JobHold hold = queue_.held.at(position);
-  JobRecord record = release(position, hold.has_started);
+  JobRecord record = release(position, hold.has_started(), kNoLease);
   record.due = now_;
   record.returned_by = hold.lease;
-  if (hold.has_started) {
-    record.has_crashed = has_died;
-    record.error = Blob(bytes_in(has_died ? "its worker died" : "its worker was late"));
-    end_attempt(record, hold.lease, !has_died);
+  if (hold.has_started()) {
+    const bool is_finished = hold.phase == JobHold::Phase::kUnstored;
+    const bool is_excused = hold.phase != JobHold::Phase::kStarted && may_excuse(queue_, record);
+    record.has_crashed = has_died && !is_finished;
+    record.error = Blob(bytes_in(is_finished ? "its worker left while its result had no space"
+                                 : has_died  ? "its worker died"
+                                             : "its worker was late"));
+    if (is_excused) ++record.excused;
+    end_attempt(record, hold.lease, !has_died && !is_excused);
     count(hold.lease, failure_in(hold.attempt));
+  } else {
+    use_credit(-1);
   }
-  if (!hold.has_started) use_credit(-1);
-  if (!planted(Bug::kLostJobForgotten)) tables_.jobs.add({queue_.id, position}, std::move(record));
+  if (!planted(Bug::kLostJobForgotten)) put_back(position, std::move(record));
 }
 
 void Queue::forget_workers(const Leases& leases, bool keeps_healthy) {
@@ -308,11 +341,36 @@ void Queue::forget_workers(const Leases& leases, bool keeps_healthy) {
   });
 }
 
-// Ends the hold. Returns the job's record as a ready one, for the caller to add again.
-JobRecord Queue::release(std::uint64_t position, bool was_tried) {
+void Queue::set_phase(JobHold& hold, JobHold::Phase phase) {
+  const bool is_unstored = phase == JobHold::Phase::kUnstored;
+  queue_.unstored_jobs -= hold.phase == JobHold::Phase::kUnstored ? 1 : 0;
+  queue_.unstored_jobs += is_unstored ? 1 : 0;
+  hold.phase = phase;
+  hold.due = is_unstored ? kNever : timeout_at();
+}
+
+// `by` is the worker whose report ends it. Another holder has to be told.
+std::optional<JobHold> Queue::end_hold(std::uint64_t position, LeaseId by) {
+  const auto held = queue_.held.find(position);
+  if (held == queue_.held.end()) return std::nullopt;
+  const JobHold hold = held->second;
+  queue_.held.erase(held);
+  queue_.unstored_jobs -= hold.phase == JobHold::Phase::kUnstored ? 1 : 0;
+  if (hold.lease != by) news_.revoked.push_back({queue_.id, hold.lease});
+  return hold;
+}
+
+// Spent jobs go behind all others, or many of them would hide the ready ones from a claim.
+void Queue::put_back(std::uint64_t position, JobRecord job) {
+  if (job.phase == Phase::kReady && is_left_to_leader(job, tables_.rules)) job.due = kClockMax;
+  tables_.jobs.add({queue_.id, position}, std::move(job));
+}
+
+// Ends the hold. Returns the job's record as a ready one, for the caller to put back.
+JobRecord Queue::release(std::uint64_t position, bool was_tried, LeaseId by) {
   JobRecord record = tables_.jobs.take({queue_.id, position}).value_or(JobRecord{});
   record.phase = Phase::kReady;
-  record.attempts = queue_.held.extract(position).mapped().attempt - (was_tried ? 0 : 1);
+  record.attempts = end_hold(position, by).value_or(JobHold{}).attempt - (was_tried ? 0 : 1);
   record.is_spent =
       tables_.rules.keeps_spent && record.attempts >= attempts_allowed(queue_, record);
   return record;

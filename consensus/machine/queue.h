@@ -8,8 +8,13 @@
 // A job is done by whoever says so first, also by a worker that was late. Only its holder can
 // change it otherwise. An inbox gives out its messages in order, so a retry delays those behind it.
 //
-// From level 7 on, a job that has no attempt left is spent. The leader buries it, unless a worker
-// with room claims it first and does so.
+// From level 7 on, a job that has no attempt left is spent, and the leader buries it. At level 7, a
+// worker may claim it first and do so.
+//
+// From level 8 on, only a start uses an attempt. A quick worker starts jobs ahead of its handlers,
+// and confirms those that run for long. If it is lost, the others come again with a higher attempt,
+// since they may have run, and are allowed one more. So is a finished job whose result had no
+// space.
 //
 // Invariant: the job at `next` has no record, and is not deleted, unless a task (tasks.h) is
 // advancing it. Pure.
@@ -30,6 +35,10 @@ bool is_forgotten(LeaseId lease, const WorkerRecord& worker, const Leases& lease
 JobItem describe_job(const Stream& queue, const StreamTables& tables, std::uint64_t position,
                      Nanos now);
 
+// Whether the sender of a `bury` or `bury job` may still end the job so.
+bool may_bury(const Stream& queue, const StreamTables& tables, const Request& request,
+              const Settlement& end);
+
 // Changes a queue during one command.
 class Queue {
  public:
@@ -39,8 +48,10 @@ class Queue {
   // From the rules of level 2.
   void upgrade();
   void delay_last(Nanos delay);
-  // `jobs` are from next_jobs(). The first `starting` ones use an attempt at once.
-  void give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket, std::uint64_t starting);
+  // `jobs` are from next_jobs(). The first `starting` ones start, and the last `ahead` of those
+  // ahead of their handlers.
+  void give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket, std::uint64_t starting,
+                std::uint64_t ahead);
   // These two return false if they have no effect. `pieces_bytes` are what the job's pieces count.
   bool settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_bytes, Index command);
   bool cancel(std::uint64_t position, std::uint64_t pieces_bytes);
@@ -59,8 +70,11 @@ class Queue {
  private:
   enum class Outcome : std::uint8_t { kNone, kSuccess, kFailure, kRepeatedFailure, kRetry };
 
-  JobRecord release(std::uint64_t position, bool was_tried);
-  void end_attempt(JobRecord& job, LeaseId worker, bool may_excuse);
+  void set_phase(JobHold& hold, JobHold::Phase phase);
+  std::optional<JobHold> end_hold(std::uint64_t position, LeaseId by);
+  JobRecord release(std::uint64_t position, bool was_tried, LeaseId by);
+  void put_back(std::uint64_t position, JobRecord job);
+  void end_attempt(JobRecord& job, LeaseId worker, bool judges_worker);
   JobRecord after_failure(JobRecord job, const Settlement& failure, LeaseId worker, Index command);
   void use_credit(std::int64_t starts);
   void erase(PositionRange range, std::uint64_t pieces_bytes);

@@ -252,8 +252,8 @@ void Leases::detach(LeaseId id, const Blob& key) {
   --change(id).keys;
 }
 
-const Blob* Leases::first_key(LeaseId id) const {
-  const auto at = attached_.lower_bound(Attached{id, Blob()});
+const Blob* Leases::first_key(LeaseId id, const Blob& from) const {
+  const auto at = attached_.lower_bound(Attached{id, from});
   return at == attached_.end() || at->first != id ? nullptr : &at->second;
 }
 

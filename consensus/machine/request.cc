@@ -44,7 +44,7 @@ std::uint16_t flags_of(Kind kind, Level level) {
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 51) || (kind >= 64 && kind <= 86);
+  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 52) || (kind >= 64 && kind <= 87);
 }
 
 template <typename C, typename R>
@@ -339,17 +339,25 @@ bool cluster_body_makes_sense(const Request& r) {
       return uses(kId | kValue, kLease | kEnd) &&
              are_settlements(r.value, items_max(kTakenMax),
                              r.kind == Kind::kSettle          ? Verdict::kWorking
+                             : rules_of(level).tracks_starts  ? Verdict::kSpent
                              : rules_of(level).judges_workers ? Verdict::kRejected
                                                               : Verdict::kDead);
     case Kind::kSetQueue:
       return uses(kValue | kLimit, 0) && r.limit <= kAllRules && is_row<QueueRules>(r.value, 1);
     case Kind::kBury:
       return uses(kId | kValue, 0) && is_row<Burial>(r.value, 1);
+    case Kind::kBuryJob:
+      return uses(kId | kValue, kLease | kEnd) && key.size() > 2 &&
+             is_row<Burial>(r.value, items_max(1)) && is_dead(item_in<Burial>(r.value).end.verdict);
+    case Kind::kAwaitRevocation:
+      return uses(kId | kLease, kAt);
     case Kind::kAwaitEnds:
       return key.starts_with("q/") && uses(kValue, kAt) && is_row<PositionItem>(r.value, kTakenMax);
     case Kind::kClaim:
-      return uses(kId | kLease | kLimit | kRevision, kAt) && r.limit <= kTakenMax &&
-             r.revision.value <= UINT32_MAX;
+      return uses(kId | kLease | kLimit | kRevision,
+                  kAt | (rules_of(level).tracks_starts ? kValue : 0)) &&
+             r.limit <= kTakenMax && r.revision.value <= UINT32_MAX &&
+             (r.value.empty() || is_row<PositionItem>(r.value, 1));
     case Kind::kCancel:
       return uses(kId | kValue, kRevision) && are_settlements(r.value, 1);
     case Kind::kDeleteLetter:

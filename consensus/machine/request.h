@@ -113,6 +113,16 @@
 //   erase          with kFromFiles: each member also rewrites the files that have the entries
 //   list streams   with kOfAgents: without those that have only the subjects of a declaration
 //
+// It also ends each job by one command (streams_results.cc), and has the verdicts from kAhead on:
+//
+//   claim          value: a position item. The last so many of the starting jobs start ahead
+//   report         kNoRoom: it has a result that cannot be stored, and has changed nothing
+//   bury job       after, value: a burial. With `lease`, of a job that this worker holds; else of
+//                  one that no worker holds. `end` names the letter's staged pieces. kStale: it has
+//                  ended, or is another worker's. Repeat it unless has_buried() (job_items.h)
+//   await revocation  after, lease. Whether that worker has lost a job, or the queue's timeout has
+//                  changed, after the log's index `position`
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -185,6 +195,7 @@ enum class Kind : std::uint8_t {
   kSetQueue = 49,
   kDeleteLetter = 50,
   kHoldLeases = 51,
+  kBuryJob = 52,
   kGet = 64,
   kRange = 65,
   kWatch = 66,
@@ -208,8 +219,10 @@ enum class Kind : std::uint8_t {
   kListOffers = 84,
   kListQueues = 85,
   kAwaitEnds = 86,
+  kAwaitRevocation = 87,
 };
 constexpr Level level_of(Kind kind) {
+  if (kind == Kind::kBuryJob) return kLevelKnown;
   if (kind == Kind::kLimitState || kind == Kind::kShortenKeyWindow) return kLevelBounds;
   if ((kind >= Kind::kBury && kind < Kind::kGet) || kind >= Kind::kListQueues) return kLevelResults;
   if (kind == Kind::kJumpRevision) return kLevelHistory;

@@ -72,6 +72,11 @@ struct Rules {
   bool has_creators = false;
   bool stores_by_subject = false;  // routes.h
   bool erases_payloads = false;    // of single entries, on request
+  // One command ends a job, and stores its result or dead letter. Only the leader gets spent jobs.
+  bool ends_jobs_once = false;
+  // A job that may not have started, or whose result found no space, keeps its attempts (queue.h).
+  bool tracks_starts = false;
+  bool remembers_job_ids = false;  // so that an expired result differs from an unknown id
 };
 
 constexpr Rules rules_of(Level level) {
@@ -99,7 +104,10 @@ constexpr Rules rules_of(Level level) {
           .reports_gaps = level >= kLevelKnown,
           .has_creators = level >= kLevelKnown,
           .stores_by_subject = level >= kLevelKnown,
-          .erases_payloads = level >= kLevelKnown};
+          .erases_payloads = level >= kLevelKnown,
+          .ends_jobs_once = level >= kLevelKnown,
+          .tracks_starts = level >= kLevelKnown,
+          .remembers_job_ids = level >= kLevelKnown};
 }
 
 }  // namespace ringroad::machine

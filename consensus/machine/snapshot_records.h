@@ -15,7 +15,7 @@ static_assert(kLimitsCeiling.session_window * 32 + 64 <= kRecordBytesMax);
 static_assert(kPayloadBytesMax + 16 <= kRecordBytesMax);
 static_assert(kQueueOpenJobsMax * 33 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) +
                   kQueueWorkersMax * 20 + kSpansMax * 40 + kLostRangesMax * 16 + kSubjectBytesMax +
-                  4096 <=
+                  kIdRangesMax * 16 + 4096 <=
               kRecordBytesMax);
 
 struct LeaseItem {
@@ -201,7 +201,8 @@ void code_schedule(C& c, S& s) {
   for (auto& span : s.spans) c.number(span.entries);
   for (auto& [position, hold] : s.held) {
     c.number(hold.ticket);
-    code_flag(c, hold.has_started);
+    code_enum(c, hold.phase, 4);
+    if constexpr (C::kReads) s.unstored_jobs += hold.phase == JobHold::Phase::kUnstored ? 1 : 0;
   }
   code_map(c, s.workers, kQueueWorkersMax, [&c](auto& lease, auto& worker) {
     code_id(c, lease);
@@ -222,6 +223,20 @@ void code_rules(C& c, S& s) {
   if constexpr (C::kReads)
     c.require(s.credit.time >= Nanos{} && s.credit.time <= s.credit_max() &&
               s.credit.filled_at >= Nanos{});
+}
+
+template <typename C, Coded<Stream> S>
+void code_job_ids(C& c, S& s) {
+  auto count = static_cast<std::uint16_t>(s.job_ids.size());
+  c.number(count);
+  if constexpr (C::kReads) {
+    c.require(s.is_scheduled && count >= 1 && count <= kIdRangesMax);
+    s.job_ids.resize(std::min<std::size_t>(count, kIdRangesMax));
+  }
+  for (auto& ids : s.job_ids) {
+    c.number(ids.first);
+    c.number(ids.last);
+  }
 }
 
 template <typename C, Coded<IndexState> I>
@@ -249,13 +264,14 @@ void code(C& c, R& r) {
   c.number(spans);
   code_flag(c, has_losses);
   constexpr unsigned kSchedule = 1, kIndex = 2, kCreator = 4, kRules = 8, kIndexCreator = 16,
-                     kSubjects = 32, kErased = 64;
-  unsigned parts =
-      (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) | (s.index.is_on ? kIndex : 0) |
-      (s.creator != 0 ? kCreator : 0) | (s.rules != QueueRules{} ? kRules : 0) |
-      (s.index.creator != Creator::kUnknown ? kIndexCreator : 0) |
-      (s.index.subjects.size() > 0 ? kSubjects : 0) | (s.index.erased_first != 0 ? kErased : 0);
-  code_enum(c, parts, 128);
+                     kSubjects = 32, kErased = 64, kJobIds = 128;
+  unsigned parts = (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) |
+                   (s.index.is_on ? kIndex : 0) | (s.creator != 0 ? kCreator : 0) |
+                   (s.rules != QueueRules{} ? kRules : 0) |
+                   (s.index.creator != Creator::kUnknown ? kIndexCreator : 0) |
+                   (s.index.subjects.size() > 0 ? kSubjects : 0) |
+                   (s.index.erased_first != 0 ? kErased : 0) | (s.job_ids.empty() ? 0 : kJobIds);
+  code_enum(c, parts, 256);
   if constexpr (C::kReads) {
     c.require(spans <= kSpansMax);
     s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
@@ -300,6 +316,7 @@ void code(C& c, R& r) {
       c.require(s.index.erased_first != 0 && s.index.erased_first <= s.index.erased_last);
   }
   if constexpr (C::kReads) c.require(s.index.is_on || (parts & (kSubjects | kErased)) == 0);
+  if ((parts & kJobIds) != 0) code_job_ids(c, s);
   if ((parts & kCreator) == 0) return;
   c.number(s.creator);
   if constexpr (C::kReads) c.require(s.creator != 0);

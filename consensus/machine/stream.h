@@ -16,14 +16,26 @@ inline constexpr std::size_t kSpansMax = 1024, kSpansMin = 4;
 // Beyond so many ranges of lost entries in one stream, the two closest are joined.
 inline constexpr std::size_t kLostRangesMax = 4096;
 
+inline constexpr std::size_t kIdRangesMax = 1024;
+
 // A job that a worker has.
 struct JobHold {
+  enum class Phase : std::uint8_t {
+    kReserved,  // `attempt` does not count yet
+    kStarted,
+    // From level 8 on. If the worker is lost, the job may have run, but gets another attempt.
+    kAhead,
+    kUnstored,  // and it has no timeout
+  };
+
   std::uint32_t attempt = 0;
   LeaseId lease;
   Nanos due;  // in uptime (downtime.h)
   // From level 4 on.
   std::uint32_t ticket = 0;  // tells this hold from the worker's earlier ones of the job
-  bool has_started = true;   // so `attempt` counts
+  Phase phase = Phase::kStarted;
+
+  bool has_started() const { return phase != Phase::kReserved; }
 };
 
 // A lease that has worked on a queue lately.
@@ -104,6 +116,9 @@ struct Stream {
   // From level 7 on.
   QueueRules rules;
   StartCredit credit;
+  // From level 8 on.
+  std::vector<PositionRange> job_ids;  // of its submitters' jobs; the latest submitter is the last
+  std::uint64_t unstored_jobs = 0;     // follows from `held`
 
   IndexState index;
   std::uint32_t creator = 0;  // the stamp of that program (shares.h), from level 6 on
@@ -161,6 +176,17 @@ struct StreamNews {
     std::optional<std::string> value;
     StreamId bucket = {};  // whose entry has gone
   };
+  // A worker has lost a job. kNoLease: the queue's timeout has changed, or the queue is gone.
+  struct Revoked {
+    StreamId queue;
+    LeaseId worker;
+  };
+  struct Claim {
+    Blob queue;
+    LeaseId worker;
+    std::uint32_t limit = 0, jobs = 0;
+    bool has_more = false;
+  };
   static constexpr std::uint64_t kAllGone = ~std::uint64_t{0};
 
   std::vector<Appended> appended;
@@ -168,6 +194,8 @@ struct StreamNews {
   std::vector<Deleted> deleted;
   std::vector<Deleted> erased;  // no file may keep the payloads of those that have gone
   std::vector<KeyWrite> keys;
+  std::vector<Revoked> revoked;
+  std::optional<Claim> claim;
   bool has_other_copies = false;  // a stream is kept by another number of members now
 };
 

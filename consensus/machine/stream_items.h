@@ -4,7 +4,7 @@
 //               patience 8 (ns)
 //   entry       size 4, payload. A payload begins with its time 8 (ns since 1970)
 //   settlement  position 8, attempt 4, verdict 1, zero 1, name size 2, result size 4, name, result,
-//               and with kRetry or kPostponed: delay 8 (ns), error size 2, error
+//               and with kRetry, kPostponed or kSpent: delay 8 (ns), error size 2, error
 //   stream      keep, first 8, last 8, bytes 8, waiting 8, in work 8, oldest age 8 (ns),
 //               followers 4, name size 2, slowest's size 2, name, slowest
 #pragma once
@@ -39,7 +39,7 @@ inline constexpr std::string_view kStagedPrefix = "s/", kPiecesPrefix = "p/";
 inline constexpr std::string_view kEndedPrefix = "e/";
 // As a settlement's `results`: no submitter waits. No stream has this name.
 inline constexpr std::string_view kNoSubmitter = "r/0";
-// A member writes this in its place while a disk is nearly full. The queue then keeps no result.
+// Members of release 0.5.0 wrote this in its place while a disk was nearly full.
 inline constexpr std::string_view kDiscardedResult = "r/-";
 // A large result that goes to a submitter too is staged twice. The second name ends in this.
 inline constexpr std::string_view kSecondCopy = "+";
@@ -148,13 +148,22 @@ enum class Verdict : std::uint8_t {
   // From level 7 on.
   kPostponed,  // as kRetry, and this attempt does not count
   kRejected,   // as kDead, and not the worker's fault
+  // From level 8 on.
+  kAhead,     // as kWorking, but a handler may not have it yet
+  kUnstored,  // it is finished, and its result waits for space
+  kSpent,     // it has failed for good, and its dead letter waits for space
 };
 inline constexpr std::size_t kJobErrorBytesMax = 512;
 // As a delay: it grows with the attempts (dispatch.h).
 inline constexpr Nanos kBackoff{-1};
 
-constexpr bool ends_job(Verdict verdict) {
-  return verdict == Verdict::kDone || verdict == Verdict::kDead || verdict == Verdict::kRejected;
+constexpr bool is_dead(Verdict verdict) {
+  return verdict == Verdict::kDead || verdict == Verdict::kRejected;
+}
+constexpr bool ends_job(Verdict verdict) { return verdict == Verdict::kDone || is_dead(verdict); }
+constexpr bool keeps_hold(Verdict verdict) {
+  return verdict == Verdict::kWorking || verdict == Verdict::kWaiting ||
+         verdict == Verdict::kAhead || verdict == Verdict::kUnstored;
 }
 
 // What became of a job. With the first kDone, `result` is appended to the stream `results`, if that
@@ -173,13 +182,14 @@ template <typename C, Coded<Settlement> S>
 void code(C& c, S& s) {
   c.number(s.position);
   c.number(s.attempt);
-  code_enum(c, s.verdict, 10);
+  code_enum(c, s.verdict, 13);
   c.zeros(1);
   c.template size<std::uint16_t>(s.results, kStreamNameBytesMax);
   c.template size<std::uint32_t>(s.result, kPayloadBytesMax);
   c.bytes(s.results);
   c.bytes(s.result);
-  if (s.verdict == Verdict::kRetry || s.verdict == Verdict::kPostponed) {
+  if (s.verdict == Verdict::kRetry || s.verdict == Verdict::kPostponed ||
+      s.verdict == Verdict::kSpent) {
     code_nanos(c, s.delay);
     c.template size<std::uint16_t>(s.error, kJobErrorBytesMax);
     c.bytes(s.error);
@@ -210,8 +220,8 @@ void code(C& c, S& s) {
   c.bytes(s.slowest);
 }
 
-// Jobs in a row, of one attempt. It fits into an Answer, so that a session remembers it. An attempt
-// above `attempts_max` asks the taker to move the job to the dead letters.
+// Jobs in a row, of one attempt. It fits into an Answer, so that a session remembers it. Below
+// level 8, an attempt above `attempts_max` asks the taker to move the job to the dead letters.
 struct Taken {
   std::uint64_t first = 0;
   std::uint32_t count = 0, attempt = 0, attempts_max = 0;

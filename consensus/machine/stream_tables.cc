@@ -169,7 +169,7 @@ std::uint64_t JobIds::position_of(StreamId stream, std::uint64_t id) const {
   return run->second.first + (id - run->first.second);
 }
 
-bool JobIds::enter(StreamId stream, std::uint64_t id, std::uint64_t position) {
+bool JobIds::enter(StreamId stream, std::uint64_t id, std::uint64_t position, bool is_admitted) {
   if (const auto run = run_before(map_, stream, id); run != map_.end()) {
     const std::uint64_t offset = id - run->first.second;
     if (offset < run->second.count()) return false;
@@ -178,7 +178,7 @@ bool JobIds::enter(StreamId stream, std::uint64_t id, std::uint64_t position) {
       return true;
     }
   }
-  if (!shares_->admits_row(stream.value, StateTable::kJobIds)) return false;
+  if (!is_admitted && !shares_->admits_row(stream.value, StateTable::kJobIds)) return false;
   add({stream, id}, {position, position});
   return true;
 }

@@ -97,7 +97,8 @@ class JobIds : public StreamTable<EntryKey, PositionRange> {
   // 0: unknown. The entry may be deleted.
   std::uint64_t position_of(StreamId stream, std::uint64_t id) const;
   // False: there is no room, or the id has a position already.
-  [[nodiscard]] bool enter(StreamId stream, std::uint64_t id, std::uint64_t position);
+  [[nodiscard]] bool enter(StreamId stream, std::uint64_t id, std::uint64_t position,
+                           bool is_admitted = false);
   // Invariant: it has a position.
   void forget(StreamId stream, std::uint64_t id);
   // Removes the rows that lie wholly in the range. False: it `may_stop`, and the work is used up.

@@ -161,7 +161,8 @@ void Streams::set_rules(const Rules& rules) {
 Streams::Sizes Streams::Sizes::of(const Stream& stream) {
   return {stream.followers.size(), stream.open_jobs(),
           std::bit_ceil(std::max(stream.spans.size(), kSpansMin)) * 80 +
-              stream.workers.size() * 48 + stream.lost.size() * 32 + (stream.bytes >> 22) * 2048};
+              stream.workers.size() * 48 + (stream.lost.size() + stream.job_ids.size()) * 32 +
+              (stream.bytes >> 22) * 2048};
 }
 
 void Streams::count(std::int64_t sign, HolderId holder, const Sizes& sizes) {
@@ -218,6 +219,7 @@ void Streams::enter(const Blob& name, const Stream& stream) {
   few_copies_ += stream.keep.copies == 0 ? 0 : 1;
   buckets_ += stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
   lost_entries_ += stream.lost_entries;
+  unstored_jobs_ += stream.unstored_jobs;
 }
 
 void Streams::leave(const Blob& name, const Stream& stream) {
@@ -226,12 +228,14 @@ void Streams::leave(const Blob& name, const Stream& stream) {
   few_copies_ -= stream.keep.copies == 0 ? 0 : 1;
   buckets_ -= stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
   lost_entries_ -= stream.lost_entries;
+  unstored_jobs_ -= stream.unstored_jobs;
 }
 
 void Streams::erase(Map::Iterator at) {
   count(-1, at->first, at->second);
   leave(at->first, at->second);
   news_.changed.push_back({at->first, at->second.id, StreamNews::kAllGone});
+  if (at->second.keep.is_queue) news_.revoked.push_back({at->second.id, kNoLease});
   names_.erase(at->second.id);
   if (tables_.has_rows(at->second.id)) removed_.insert(at->second.id);
   map_.erase(at);
@@ -348,6 +352,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
     case Kind::kSetQueue:
       return set_queue(at, request, now);
     case Kind::kBury:
+    case Kind::kBuryJob:
       return bury(at, request, index, now);
     case Kind::kDeleteLetter:
       return delete_letter(at, request, now);
@@ -400,8 +405,9 @@ bool Streams::may_make(Bytes name) const {
   constexpr std::uint64_t kFewStreams = 64;
   const std::string_view text = text_in(name);
   const bool ends_job =
-      text.starts_with("d/")
-          ? find(bytes_in(std::string("q").append(text.substr(1)))) != nullptr
+      text.starts_with("d/") ? find(bytes_in(std::string("q").append(text.substr(1)))) != nullptr
+      : text.starts_with(kEndedPrefix)
+          ? rules().ends_jobs_once
           : text.starts_with(kStagedPrefix) &&
                 shares.used_by(program_holder(program_), StateTable::kStreams) < kFewStreams;
   const std::uint64_t bytes_max =
@@ -464,6 +470,8 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
     if (rules().has_fine_spans && stream.keep.bytes_max != keep.bytes_max) {
       count_pieces_anew(map_, stream, keep, rules());
     }
+    if (stream.keep.is_queue && stream.keep.patience != keep.patience)
+      news_.revoked.push_back({stream.id, kNoLease});
     stream.keep = keep;
     stream.used_at = now;
     if (stream.is_indexed()) {
@@ -501,6 +509,7 @@ void Streams::count_lost_entry(Map::Iterator owner) {
 Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
   const auto pieces_bytes = bytes_staged(request.end);
   if (!pieces_bytes) return {.status = Status::kCompacted};
+  std::vector<std::uint64_t> resubmitted;
   const Answer result = change(at, [&](Stream& stream) -> Answer {
     Stream::Row alone;
     Stream::Row* const row = request.after == 0 ? &alone : find_row(stream, request);
@@ -508,18 +517,19 @@ Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
     if (request.revision.value != 0 && request.revision.value != stream.last + 1) {
       return {.status = Status::kCompareFailed, .value = stream.last};
     }
-    const Answer answer = post(stream, request, *pieces_bytes, now);
+    const Answer answer = post(stream, request, *pieces_bytes, now, resubmitted);
     row->entries += entries_decided(request, answer);
     return answer;
   });
   if (result.status == Status::kOk && result.count > 0 && !request.end.empty())
     take_over(request.end, request.key);
+  delete_letters(request.key, resubmitted, now);
   return result;
 }
 
 // The answer tells of the entries that are kept, or else why the first one is not.
-Answer Streams::post(Stream& stream, const Request& request, std::uint64_t pieces_bytes,
-                     Nanos now) {
+Answer Streams::post(Stream& stream, const Request& request, std::uint64_t pieces_bytes, Nanos now,
+                     std::vector<std::uint64_t>& resubmitted) {
   const auto no_room = [](WhenFull what) {
     return Answer{.status = Status::kNoRoom, .value = static_cast<std::uint64_t>(what)};
   };
@@ -576,6 +586,12 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
     }
     const std::uint64_t id = job_id_of(item.payload);
     if (has_ids && id != 0 && !index_last_job(stream, id)) stream.unindexed_until = stream.last;
+    if (has_ids && stream.is_scheduled) remember_job_id(stream, id);
+    if (rules().ends_jobs_once && stream.is_scheduled && id >= kJobIdsFirst &&
+        text_in(item.key).starts_with(kResubmitKeys)) {
+      tables_.work.add(kRowWork);
+      resubmitted.push_back(id);
+    }
     if (has_key) tables_.keys.add(key, {now + item.key_window, stream.last, id});
     if (is_delayed) Queue(stream, tables_, news_, now).delay_last(item.delay);
     if (terms && stream.is_indexed()) entries.apply_rules(*terms);

@@ -73,6 +73,10 @@ class Streams {
   }
   // 0: the stream keeps no such job, unless it is unindexed.
   std::uint64_t position_of_job(const Stream& stream, std::uint64_t id) const;
+  // Whether the queue has had that job, as far as it remembers.
+  bool has_had_job(const Stream& queue, std::uint64_t id) const;
+  // Whether the report would store a result, which needs space.
+  bool stores_result(const Request& report) const;
   // Of a `read stream` whose topic was removed: the entries there from its position on.
   std::uint32_t missed_in_removed(const Request& read) const;
   // The follower's row for that topic or pattern (subscriptions.h). Null: there is none.
@@ -82,6 +86,8 @@ class Streams {
 
   std::uint64_t followers() const { return tables_.shares.used(StateTable::kFollowers); }
   std::uint64_t lost_entries() const { return lost_entries_; }
+  // Finished jobs whose results wait for space.
+  std::uint64_t unstored_jobs() const { return unstored_jobs_; }
   const Map& map() const { return map_; }
   Map& map() { return map_; }
   const StreamTables& tables() const { return tables_; }
@@ -93,6 +99,8 @@ class Streams {
     news_.changed.clear();
     news_.deleted.clear();
     news_.erased.clear();
+    news_.revoked.clear();
+    news_.claim.reset();
     news_.has_other_copies = false;
   }
 
@@ -170,7 +178,9 @@ class Streams {
   // These two return false if the work is used up first.
   bool drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from = 0);
   bool drop_rows_before(StreamId owner, std::uint64_t end);
-  Answer post(Stream& stream, const Request& request, std::uint64_t pieces_bytes, Nanos now);
+  // `resubmitted` gets the ids of dead letters among the entries.
+  Answer post(Stream& stream, const Request& request, std::uint64_t pieces_bytes, Nanos now,
+              std::vector<std::uint64_t>& resubmitted);
   // 0: it has no pieces.
   std::uint64_t counted_pieces_bytes(const Stream& owner, std::uint64_t position) const;
   bool has_pieces(StreamId owner) const;
@@ -192,6 +202,7 @@ class Streams {
 
   // streams_jobs.cc
   bool index_last_job(const Stream& stream, std::uint64_t id);
+  void remember_job_id(Stream& queue, std::uint64_t id);
   std::uint64_t room_for_jobs(const Stream& queue) const;
   Answer take(Map::Iterator at, const Request& request, Nanos now, const Leases& leases);
   Answer settle(Map::Iterator at, const Request& request, Index index, Nanos now);
@@ -206,10 +217,14 @@ class Streams {
   Answer set_queue(Map::Iterator at, const Request& request, Nanos now);
   Answer bury(Map::Iterator at, const Request& request, Index index, Nanos now);
   Answer delete_letter(Map::Iterator at, const Request& request, Nanos now);
+  void delete_letters(Bytes queue, std::span<const std::uint64_t> ids, Nanos now);
+  // kOk, or why the results of this report cannot be stored.
+  Status admit_results(const Request& report, Index index, Nanos now);
   void deliver_results(Bytes queue, std::span<const Settlement> ends, Bytes staged, Index index,
-                       Nanos now);
+                       Nanos now, bool are_admitted = false);
   void append_result(const Settlement& job, Bytes staged, Nanos now);
-  void keep_result(Stream& results, Bytes result, std::uint64_t pieces_bytes, Nanos now);
+  void keep_result(Stream& results, Bytes result, std::uint64_t pieces_bytes, Nanos now,
+                   bool is_admitted);
   // `index` 0: it makes none. The map's end: there is none.
   Map::Iterator results_of(Bytes queue, Index index, Nanos now);
 
@@ -243,7 +258,7 @@ class Streams {
   // These follow from the map.
   absl::btree_set<std::pair<Nanos, Blob>, DueLess> due_;  // when a stream needs the clock
   std::uint64_t few_copies_ = 0;
-  std::uint64_t lost_entries_ = 0, buckets_ = 0;
+  std::uint64_t lost_entries_ = 0, unstored_jobs_ = 0, buckets_ = 0;
   absl::btree_map<StreamId, Blob> names_;  // without pieces
   absl::btree_set<StreamId> removed_;      // streams that are gone, and still have rows
   absl::btree_set<std::pair<std::string, StreamId>> patterns_;  // each with a space behind it

@@ -70,6 +70,32 @@ bool Streams::index_last_job(const Stream& stream, std::uint64_t id) {
   return ids.enter(stream.id, id, stream.last);
 }
 
+// An agent counts the ids for each queue up, so its jobs share a range.
+void Streams::remember_job_id(Stream& queue, std::uint64_t id) {
+  if (!rules().remembers_job_ids || id < kJobIdsFirst) return;
+  std::vector<PositionRange>& ranges = queue.job_ids;
+  const auto own = std::find_if(ranges.rbegin(), ranges.rend(), [id](const PositionRange& ids) {
+    return ids.first <= id && id - 1 <= ids.last;
+  });
+  tables_.work.add(static_cast<std::uint64_t>(own - ranges.rbegin()) / 16);
+  if (own != ranges.rend()) {
+    own->last = std::max(own->last, id);
+    std::rotate(ranges.rbegin(), own, own + 1);
+    return;
+  }
+  if (ranges.size() == kIdRangesMax ||
+      (!ranges.empty() && !tables_.shares.admits(queue.id.value, StateTable::kMemory))) {
+    ranges.erase(ranges.begin());
+  }
+  ranges.push_back({id, id});
+}
+
+bool Streams::has_had_job(const Stream& queue, std::uint64_t id) const {
+  tables_.work.add(queue.job_ids.size() / 16);
+  return std::ranges::any_of(
+      queue.job_ids, [id](const PositionRange& ids) { return ids.first <= id && id <= ids.last; });
+}
+
 Answer Streams::take(Map::Iterator at, const Request& request, Nanos now, const Leases& leases) {
   const Stream& queue = at->second;
   const bool is_claim = request.kind == Kind::kClaim;
@@ -85,22 +111,36 @@ Answer Streams::take(Map::Iterator at, const Request& request, Nanos now, const 
   const LeaseId asker = is_claim ? request.lease : kNoLease;
   Claimed claimed = next_jobs(queue, tables_, asker, std::min(room, limit), now, leases);
   const Taken& jobs = claimed.jobs;
+  StreamNews::Claim& news =
+      news_.claim.emplace(at->first, request.lease, request.limit, jobs.count);
   if (jobs.count == 0) return {};
+  const auto ticket = is_claim ? static_cast<std::uint32_t>(request.revision.value) : jobs.attempt;
+  const std::uint64_t starting = is_claim ? request.position.value : jobs.count;
+  const std::uint64_t ahead =
+      request.value.empty() ? 0 : std::min(item_in<PositionItem>(request.value).position, starting);
   change(at, [&](Stream& stream) {
-    const auto ticket =
-        is_claim ? static_cast<std::uint32_t>(request.revision.value) : jobs.attempt;
+    // A job that may kill its worker starts only when a handler is free, so its attempt counts.
     Queue(stream, tables_, news_, now)
-        .give_out(jobs, request.lease, ticket, is_claim ? request.position.value : jobs.count);
+        .give_out(jobs, request.lease, ticket, starting - (claimed.runs_alone ? ahead : 0),
+                  claimed.runs_alone ? 0 : ahead);
     return Answer{};
   });
-  claimed.has_more = has_jobs_for(queue, asker, now, leases);
+  claimed.has_more = news.has_more = has_jobs_for(queue, asker, now, leases);
   return is_claim ? claimed.answer() : jobs.answer();
 }
 
 Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Nanos now) {
   const StreamId id = at->second.id;
   if (id.value != request.after || !at->second.keep.is_queue) return {.status = Status::kNotFound};
-  if (!bytes_staged(request.end)) return {.status = Status::kCompacted};
+  const bool checks_space = rules().ends_jobs_once && request.kind == Kind::kReport;
+  const bool needs_space = checks_space && stores_result(request);
+  if (needs_space) {
+    if (const Status status = admit_results(request, index, now); status != Status::kOk)
+      return {.status = status};
+    at = map_.find(request.key);
+  } else if (!checks_space && !bytes_staged(request.end)) {
+    return {.status = Status::kCompacted};
+  }
   const bool cancels = request.kind == Kind::kCancel, has_large = has_pieces(id);
   const auto apply = [&](Stream& stream, const Settlement& job) {
     if (!stream.is_scheduled) return level2::settle(stream, job, request.lease, now);
@@ -128,7 +168,7 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
     if (!queue.is_scheduled) level2::drop_done_jobs(queue);
     return answer;
   });
-  deliver_results(request.key, with_results, request.end, index, now);
+  deliver_results(request.key, with_results, request.end, index, now, needs_space);
   return answer;
 }
 

@@ -9,7 +9,7 @@ consensus_replica_sources = files('programs.cc', 'replica.cc', 'replica_jobs.cc'
   'raft_replica.cc', 'raft_snapshots.cc', 'replica_backup.cc', 'watches.cc', 'history_stamp.cc',
   'peer_reports.cc', 'raft_history.cc', 'raft_memory.cc', 'raft_start.cc',
   'largest_holders.cc', 'replica_admission.cc', 'replica_burials.cc', 'raft_time.cc',
-  'raft_renewals.cc', 'raft_zones.cc', 'previous_level.cc')
+  'raft_renewals.cc', 'raft_zones.cc', 'previous_level.cc', 'waiting_workers.cc')
 byzantine_replica_sources = files('byzantine_folder.cc', 'byzantine_ready.cc',
   'byzantine_replica.cc', 'byzantine_snapshots.cc')
 consensus_replica_deps = [consensus_byzantine_dep, consensus_core_dep, consensus_stream_dep]

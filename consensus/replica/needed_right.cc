@@ -219,6 +219,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kPost:
       return asker.may_use_stream(request) && asker.may_sign_entries(request);
     case Kind::kAcknowledge:
+    case Kind::kBuryJob:
     case Kind::kCancel:
     case Kind::kReport:
     case Kind::kSettle: {
@@ -227,8 +228,9 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
         const std::string_view kind = text_in(job.results).substr(0, 2);
         const bool is_its_own = request.kind != Kind::kCancel || request.revision.value == 0 ||
                                 is_failure_of(job.result, request.revision.value);
-        return are_results = kind.empty() || ((kind == "r/" || kind == "k/") && is_its_own &&
-                                              asker.may_sign(job.result));
+        are_results = kind.empty() ||
+                      ((kind == "r/" || kind == "k/") && is_its_own && asker.may_sign(job.result));
+        return are_results && request.kind != Kind::kBuryJob;  // its letter follows
       });
       return are_results && asker.may_use_stream(request);
     }

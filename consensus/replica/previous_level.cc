@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/machine/index_items.h"
+#include "consensus/machine/queue.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
 
@@ -60,6 +61,61 @@ std::vector<std::byte> seek_with_marks(const machine::State& state,
                            .value = bytes_in(newest)});
 }
 
+// At level 7 a job has started or not, and only its attempts make it spent.
+std::vector<std::byte> report_with_old_verdicts(machine::Request report) {
+  using machine::Verdict;
+  std::vector<std::byte> value;
+  machine::for_each_item<machine::Settlement>(report.value, [&](machine::Settlement job) {
+    if (job.verdict == Verdict::kSpent) job.verdict = Verdict::kRetry;
+    if (job.verdict > Verdict::kRejected) job.verdict = Verdict::kWorking;
+    machine::append_item(job, value);
+    return true;
+  });
+  report.value = value;
+  return bytes_of_request(report);
+}
+
+// Level 7 needs up to three commands: it creates the dead letters, stores the letter under a key,
+// and ends the job. The client repeats its request, and gets the next one each time.
+std::vector<std::byte> next_step_of_burial(const machine::State& state,
+                                           const machine::Request& request) {
+  using machine::Kind;
+  constexpr Nanos kKeyWindow = seconds(600);
+  const auto [end, letter] = machine::item_in<machine::Burial>(request.value);
+  const std::string dead = std::string("d").append(text_in(request.key).substr(1));
+  const std::string key = absl::StrCat(request.after, " ", end.position);
+  const machine::Streams& streams = state.streams;
+  const machine::Stream *const queue = streams.find(request.key), *const letters =
+                                                                      streams.find(bytes_in(dead));
+  const bool may_bury = queue != nullptr && queue->id.value == request.after &&
+                        machine::may_bury(*queue, streams.tables(), request, end);
+  machine::Request step{.session = request.session,
+                        .number = request.number,
+                        .answered = request.answered,
+                        .key = bytes_in(dead)};
+  std::vector<std::byte> value;
+  if (may_bury && letters == nullptr) {
+    step.kind = Kind::kDeclare;
+    step.flags = machine::kIfAbsent;
+    machine::append_item(machine::Keep{}, value);
+  } else if (may_bury &&
+             streams.tables().keys.find({letters->id, machine::Blob(bytes_in(key))}) == nullptr) {
+    step.kind = Kind::kPost;
+    step.end = request.end;
+    machine::append_item(machine::PostItem{letter.payload, bytes_in(key), kKeyWindow}, value);
+  } else {
+    step.kind = request.lease == machine::kNoLease ? Kind::kCancel : Kind::kReport;
+    step.key = request.key;
+    step.lease = request.lease;
+    step.after = may_bury ? request.after : UINT64_MAX;  // no queue has that id: kNotFound
+    machine::Settlement ending = end;
+    if (step.kind == Kind::kCancel) ending.verdict = machine::Verdict::kDead;
+    machine::append_item(ending, value);
+  }
+  step.value = value;
+  return bytes_of_request(step);
+}
+
 }  // namespace
 
 std::vector<std::byte> for_previous_level(const machine::State& state,
@@ -78,6 +134,15 @@ std::vector<std::byte> for_previous_level(const machine::State& state,
     older.flags = 0;
     return bytes_of_request(older);
   }
+  if (request.kind == machine::Kind::kClaim && !rules.tracks_starts) {
+    machine::Request older = request;
+    older.value = {};
+    return bytes_of_request(older);
+  }
+  if (request.kind == machine::Kind::kReport && !rules.tracks_starts)
+    return report_with_old_verdicts(request);
+  if (request.kind == machine::Kind::kBuryJob && !rules.ends_jobs_once)
+    return next_step_of_burial(state, request);
   return {};
 }
 

@@ -122,6 +122,7 @@ bool Replica::note_mode(NodeId from, std::span<const std::byte> message, bool is
 Nanos Replica::own_deadline(bool has_change) const {
   if (!postponed_.empty()) return now_;
   Nanos deadline = writing_ != nullptr && jobs_ < kJobsOfABusyDisk ? next_piece_at_ : kNever;
+  deadline = std::min(deadline, watches_.workers.next_deadline());
   if (may_propose()) deadline = std::min(deadline, programs_.next_due());
   if (can_take_ready()) deadline = std::min({deadline, keeper_.next_deadline(), read_gaps_at_});
   const Nanos soon = now_ + milliseconds(10);

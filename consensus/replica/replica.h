@@ -330,6 +330,12 @@ class Replica {
   void take_stream_news();
   void wake_from(std::size_t first);
   std::uint32_t serve_streams();
+  void invite_workers();
+  // Of a worker's query that has to wait, though the state may have an answer: where it goes on.
+  std::optional<machine::Next> lacks_news_for_worker(const Request& request) const;
+  void answer_without_news(RequestSlot slot, machine::Next next);
+  std::optional<stream::Keeper::FullDisk> disk_without_space_for(
+      const machine::Request& command) const;
   void finish_errand();
   void read_stream(RequestSlot slot, const machine::AnswerReader& index);
   void on_stream_read(const stream::Read& read);
@@ -369,6 +375,7 @@ class Replica {
   void on_burial_read(const stream::Read& read);
   void propose_burial(const machine::Blob& queue, machine::StreamId id,
                       const machine::LogItem& job);
+  bool has_disk_for_letters() const;
 
   struct {
     Nanos next_at;

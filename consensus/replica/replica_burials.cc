@@ -31,13 +31,19 @@ bool may_bury(const machine::Streams& streams, const machine::Blob& queue) {
 
 }  // namespace
 
+bool Replica::has_disk_for_letters() const {
+  const auto full = keeper_.full_disk(now_);
+  return !full || full->free_bytes >= stream::kReserveBytes / 8;
+}
+
 void Replica::read_spent_jobs() {
   const machine::Streams& streams = machine_->state().streams;
   const auto& spent = streams.tables().jobs.spent();
   burials_.next_at = now_ + kBurialInterval;
-  if (spent.empty() || leader_ != config_.raft.id || is_log_nearly_full()) return;
-  const auto full = keeper_.full_disk(now_);
-  if (full && full->free_bytes < stream::kReserveBytes / 2) return;
+  if (spent.empty() || leader_ != config_.raft.id || is_log_nearly_full() ||
+      !has_disk_for_letters()) {
+    return;
+  }
   auto at = spent.lower_bound(burials_.next);
   if (at == spent.end()) at = spent.begin();
   for (std::uint64_t jobs = 0, bytes = 0;
@@ -64,12 +70,16 @@ void Replica::read_spent_jobs() {
   if (at == spent.end()) burials_.next_at = now_ + timeout();
 }
 
-// A job that no member has is left to the workers, which write a letter without its data.
 void Replica::on_burial_read(const stream::Read& read) {
   --burials_.reads;
   const machine::Streams& streams = machine_->state().streams;
   const auto queue = streams.find(read.stream);
-  if (read.is_lacking || queue == streams.map().end() || leader_ != config_.raft.id) return;
+  if (queue == streams.map().end() || leader_ != config_.raft.id) return;
+  if (read.is_lacking) {
+    if (queue->second.lost_until(read.first) == read.first) return;
+    return propose_burial(queue->first, read.stream,
+                          {machine::LogPosition{read.first}, bytes_in(machine::kLostEntry)});
+  }
   machine::for_each_item<machine::LogItem>(read.items, [&](const machine::LogItem& job) {
     propose_burial(queue->first, read.stream, job);
     return true;
@@ -81,38 +91,24 @@ void Replica::propose_burial(const machine::Blob& queue, machine::StreamId id,
   const machine::JobRecord* const record =
       machine_->state().streams.tables().jobs.find({id, job.position.value});
   if (record == nullptr || !record->is_spent) return;
-  const auto entry = agent::decode_entry(job.payload);
-  if (!entry) return;
+  const agent::Entry signature{.time_ns = static_cast<std::uint64_t>(config_.wall_clock().count),
+                               .sender = bytes_in("ringroad")};
   const std::string_view why =
       record->error.size() > 0 ? text_in(record->error.bytes()) : "its last attempt has failed";
-  const auto attempt = static_cast<std::uint16_t>(record->attempts);
-  // The headers of a large job are in its pieces, so only its result can have the error.
-  agent::Entry letter = *entry;
+  const bool is_lost = text_in(job.payload) == machine::kLostEntry;
+  agent::Entry unreadable = signature;
+  unreadable.body = is_lost ? bytes_in("the job's data is lost") : job.payload;
+  const agent::DeadJob dead{
+      .entry = is_lost ? unreadable : agent::decode_entry(job.payload).value_or(unreadable),
+      .position = job.position.value,
+      .attempt = record->attempts,
+      .marks = {why, machine::is_inbox_name(text_in(queue.bytes())), is_lost}};
   agent::Buffer body;
-  agent::append_bytes(entry->body.first(entry->pieces_bytes == 0 ? entry->headers_bytes : 0), body);
-  const agent::DeadLetter marks{why, machine::is_inbox_name(text_in(queue.bytes()))};
-  letter.attempt = attempt;
-  letter.results = agent::marks_of(marks);
-  if (entry->pieces_bytes == 0 && job.payload.size() + 2048 < machine::kValueBytesMax) {
-    letter.results = encode(marks, body);
-    letter.headers_bytes = static_cast<std::uint16_t>(body.size());
-    agent::append_bytes(entry->body.subspan(entry->headers_bytes), body);
-    letter.body = body;
-  }
-  const agent::Buffer payload = encode(letter);
-  const agent::Buffer result =
-      encode(agent::Entry{.time_ns = static_cast<std::uint64_t>(config_.wall_clock().count),
-                          .id = entry->id,
-                          .attempt = attempt,
-                          .is_failure = true,
-                          .sender = bytes_in("ringroad"),
-                          .body = bytes_in(why)});
-  const std::string results = agent::results_name(entry->results, text_in(entry->sender));
-  agent::Buffer value;
-  machine::append_item(
-      machine::Burial{{job.position.value, 0, machine::Verdict::kDead, bytes_in(results), result},
-                      {payload}},
-      value);
+  // The headers of a large job are in its pieces, so only its result can have the error.
+  const bool has_space = job.payload.size() + 2048 < machine::kValueBytesMax;
+  const agent::Buffer value = agent::burial_of(
+      dead, agent::letter_of(dead, dead.entry.pieces_bytes == 0 && has_space ? &body : nullptr),
+      signature);
   if (value.size() > machine::kValueBytesMax) return;
   (void)propose_own(
       {.kind = machine::Kind::kBury, .key = queue.bytes(), .value = value, .after = id.value});

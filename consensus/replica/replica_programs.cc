@@ -30,7 +30,9 @@ void Replica::wait_for_change(RequestSlot slot) {
     machine::encode(read, request.bytes());
   }
   request.state = Request::State::kWaiting;
-  watches_.add(slot, read);
+  request.is_invited = false;
+  WaitingWorkers::takes_turns(machine_->state(), read) ? watches_.workers.add(slot, read)
+                                                       : watches_.add(slot, read);
 }
 
 void Replica::stop_waiting(RequestSlot slot) {

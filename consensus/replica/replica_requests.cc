@@ -338,6 +338,11 @@ bool Replica::run_query(RequestSlot slot) {
     answer_backup(slot);
     return true;
   }
+  if (const auto next = lacks_news_for_worker(request)) {
+    if (request.waits) return false;
+    answer_without_news(slot, *next);
+    return true;
+  }
   const std::uint64_t work = machine_->work();
   const std::size_t bytes = machine_->query(request.bytes(), answer_buffer_);
   query_work_ += machine_->work() - work;

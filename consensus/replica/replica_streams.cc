@@ -19,24 +19,8 @@ constexpr Nanos kGapPause = milliseconds(20);
 // For lost entries, in one answer. So many fit into the smallest message.
 constexpr std::uint64_t kStandInsMax = 56;
 
-// A job ends only when its dead letter, or the pieces of its result, are kept. Until then it keeps
-// the disk of all jobs behind it. So these get half of the reserve.
-bool may_use_reserve(const machine::Request& request, const stream::Keeper::FullDisk& full) {
-  const std::string_view name = text_in(request.key);
-  return full.free_bytes >= stream::kReserveBytes / 2 &&
-         (name.starts_with("d/") || name.starts_with(machine::kStagedPrefix));
-}
-
-// Jobs must be able to end, and their optional results must not take the log's disk.
-void discard_unawaited_results(const machine::Request& report, std::span<std::byte> its_bytes) {
-  machine::for_each_item<machine::Settlement>(report.value, [&](const machine::Settlement& job) {
-    if (text_in(job.results) == machine::kNoSubmitter) {
-      std::ranges::copy(bytes_in(machine::kDiscardedResult),
-                        its_bytes.begin() + (job.results.data() - its_bytes.data()));
-    }
-    return true;
-  });
-}
+// A healthy worker on a nearby node claims within this time, and two writes of the log.
+constexpr Nanos kClaimTime = milliseconds(25);
 
 }  // namespace
 
@@ -48,6 +32,8 @@ void Replica::on_new_streams() {
   keeper_.on_index(machine_->state().streams, machine_->applied());
   const std::size_t known = streams_woken_.size();
   watches_.take_of_streams(streams_woken_);
+  watches_.revocations.on_new_state(machine_->applied(), streams_woken_);
+  watches_.workers.on_new_state();
   wake_from(known);
   for (const RequestSlot slot : std::exchange(awaiting_level_, {})) {
     if (const Request* const request = requests_.find(slot))
@@ -57,10 +43,12 @@ void Replica::on_new_streams() {
 
 void Replica::take_stream_news() {
   const machine::StreamNews& news = machine_->state().streams.news();
+  watches_.workers.on_news(news);
   if (news.changed.empty()) return;
   keeper_.on_news(news, machine_->applied());
   const std::size_t known = streams_woken_.size();
   for (const auto& one : news.changed) watches_.take_of_stream(one.name.bytes(), streams_woken_);
+  watches_.revocations.on_news(news, machine_->applied(), streams_woken_);
   wake_from(known);
 }
 
@@ -78,6 +66,7 @@ std::uint32_t Replica::serve_streams() {
     std::ranges::copy(std::exchange(at_gaps_, {}), std::back_inserter(streams_woken_));
     read_gaps_at_ = kNever;
   }
+  invite_workers();
   auto work = static_cast<std::uint32_t>(streams_woken_.size());
   for (const RequestSlot slot : streams_woken_) {
     if (requests_.find(slot) != nullptr && !answer_query(slot)) wait_for_change(slot);
@@ -99,6 +88,40 @@ void Replica::finish_errand() {
     stop(absl::StrCat(status.message(),
                       "; fix: a disk that takes writes, then a restart of this node"));
   }
+}
+
+// ---- workers that wait ----
+
+// The election timeout includes two round trips on a long path.
+void Replica::invite_workers() {
+  const Nanos grace = kClaimTime + (latest_flush_ + timeout() - config_.raft.election_timeout) * 2;
+  const std::size_t known = streams_woken_.size();
+  watches_.workers.poll(machine_->state(), now_, grace, streams_woken_);
+  wake_from(known);
+  for (const RequestSlot slot : std::span(streams_woken_).subspan(known))
+    requests_.at(slot).is_invited = true;
+}
+
+std::optional<machine::Next> Replica::lacks_news_for_worker(const Request& request) const {
+  if (!request.asked_to_wait ||
+      (request.kind != Kind::kAwaitWork && request.kind != Kind::kAwaitRevocation)) {
+    return std::nullopt;
+  }
+  const machine::Request asked = request.decoded();
+  if (asked.kind == Kind::kAwaitRevocation) {
+    if (watches_.revocations.has_news(asked)) return std::nullopt;
+    return machine::Next{std::max(asked.position.value, machine_->applied().value)};
+  }
+  if (request.is_invited || !WaitingWorkers::takes_turns(machine_->state(), asked))
+    return std::nullopt;
+  return machine::Next{.skip = machine_->level().value};
+}
+
+void Replica::answer_without_news(RequestSlot slot, machine::Next next) {
+  const machine::Answer result{.revision = machine_->revision()};
+  reason_.resize(machine::kAnswerHeaderBytes);
+  machine::AnswerWriter(reason_).finish(requests_.at(slot).kind, result, next);
+  answer(slot, RegistryOutcome::kDone, result, reason_);
 }
 
 // ---- reads ----
@@ -174,19 +197,29 @@ void Replica::answer_with_entries(RequestSlot slot, const stream::Read& read) {
 
 // ---- commands ----
 
+// A job frees its disk only when it ends, so results get half of the reserve. A dead letter only
+// takes its job's place. Other commands add next to nothing, and let a full cluster drain.
+std::optional<stream::Keeper::FullDisk> Replica::disk_without_space_for(
+    const machine::Request& command) const {
+  const bool adds = machine::adds_entries(command.kind);
+  if (!adds && command.kind != Kind::kReport && command.kind != Kind::kBuryJob) return std::nullopt;
+  const auto full = keeper_.full_disk(now_);
+  if (!full) return full;
+  const std::string_view name = text_in(command.key);
+  const bool has_reserve = full->free_bytes >= stream::kReserveBytes / 2;
+  const bool has_space = command.kind == Kind::kBuryJob || (adds && name.starts_with("d/"))
+                             ? has_disk_for_letters()
+                         : adds ? has_reserve && name.starts_with(machine::kStagedPrefix)
+                                : has_reserve || !machine_->state().streams.stores_result(command);
+  return has_space ? std::nullopt : full;
+}
+
 // Queues a command above level 1, or refuses it. One that a session has done before gets its answer
 // from the state, also while a disk is full.
 void Replica::submit_of_streams(RequestSlot slot, const machine::Request& request) {
-  const auto full = machine::adds_entries(request.kind) ? keeper_.full_disk(now_) : std::nullopt;
-  if (request.kind == Kind::kReport && request.end.empty()) {
-    const auto nearly_full = keeper_.full_disk(now_);
-    if (Request& own = requests_.at(slot);
-        nearly_full && nearly_full->free_bytes < stream::kReserveBytes / 2)
-      discard_unawaited_results(own.decoded(), own.bytes());
-  }
+  const auto full = disk_without_space_for(request);
   const machine::Session* const session = machine_->state().sessions.find(request.session);
-  if (full && !may_use_reserve(request, *full) &&
-      (session == nullptr || session->find(request.number) == nullptr)) {
+  if (full && (session == nullptr || session->find(request.number) == nullptr)) {
     const NodeId node = full->peer == kNoNode ? config_.raft.id : full->peer;
     return refuse(slot,
                   {.status = machine::Status::kNoRoom,

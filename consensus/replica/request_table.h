@@ -93,6 +93,7 @@ struct Request {
   Nanos asked_at, proposed_at;
   machine::Kind kind = machine::Kind::kNone;
   bool waits = false, asked_to_wait = false;
+  bool is_invited = false;  // of a worker: it is its turn to claim
   bool may_repeat = false;  // safe to propose twice
   bool met_full_log = false;
   bool was_proposed = false;  // at least once, so it may take effect
@@ -125,8 +126,9 @@ inline bool needs_log_files(machine::Kind kind) {
 }
 // Entries, or many results of jobs.
 inline bool is_stream_write(const machine::Request& request) {
-  const bool settles =
-      request.kind == machine::Kind::kSettle || request.kind == machine::Kind::kReport;
+  const bool settles = request.kind == machine::Kind::kSettle ||
+                       request.kind == machine::Kind::kReport ||
+                       request.kind == machine::Kind::kBuryJob;
   return machine::adds_entries(request.kind) || (settles && request.value.size() > 32 << 10);
 }
 

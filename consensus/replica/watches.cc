@@ -51,6 +51,7 @@ Watches::Watch Watches::watch_of(RequestSlot slot, const machine::Request& reque
 }
 
 void Watches::add(RequestSlot slot, const machine::Request& request) {
+  if (request.kind == machine::Kind::kAwaitRevocation) return revocations.add(slot, request);
   auto& by_key = is_of_stream(request) ? streams_ : watches_;
   const bool is_new = request.kind == machine::Kind::kReadLog
                           ? readers_.insert({request.position, slot}).second
@@ -59,6 +60,8 @@ void Watches::add(RequestSlot slot, const machine::Request& request) {
 }
 
 void Watches::remove(RequestSlot slot, const machine::Request& request) {
+  if (request.kind == machine::Kind::kAwaitRevocation) return revocations.remove(slot, request);
+  if (workers.remove(slot, request)) return;
   auto& by_key = is_of_stream(request) ? streams_ : watches_;
   const std::size_t removed = request.kind == machine::Kind::kReadLog
                                   ? readers_.erase({request.position, slot})

@@ -15,6 +15,8 @@
 #include "consensus/machine/blob.h"
 #include "consensus/machine/request.h"
 #include "consensus/replica/request_table.h"
+#include "consensus/replica/revocations.h"
+#include "consensus/replica/waiting_workers.h"
 
 namespace ringroad::consensus {
 
@@ -34,7 +36,13 @@ class Watches {
   void take_of_stream(machine::Bytes name, std::vector<RequestSlot>& out);
   void take_of_streams(std::vector<RequestSlot>& out);
 
-  std::size_t size() const { return watches_.size() + readers_.size() + streams_.size(); }
+  std::size_t size() const {
+    return watches_.size() + readers_.size() + streams_.size() + workers.size() +
+           revocations.size();
+  }
+
+  WaitingWorkers workers;  // the caller adds to it; remove() finds them
+  Revocations revocations;
 
  private:
   struct Watch {

@@ -242,6 +242,7 @@ StreamCounts Keeper::counts(const machine::Streams& streams, Nanos now) const {
   health.set(StreamState::kUnderReplicated, health.entries_missing > 0 || !keepers_away_.empty());
   health.set(StreamState::kLost, health.entries_lost > 0);
   health.set(StreamState::kDiskFull, lacks_room());
+  health.set(StreamState::kJobsWait, streams.unstored_jobs() > 0);
   health.set(StreamState::kLimitReached, streams.map().size() >= machine::kStreamsMax ||
                                              streams.followers() >= machine::kFollowersMax);
   return {.health = health,

@@ -44,6 +44,16 @@ std::vector<StreamProblem> describe(const StreamHealth& health) {
                    .is_of_cluster = true,
                    .next = "topic list"});
   }
+  if (health.is(StreamState::kJobsWait)) {
+    all.push_back({.text = StrCat("finished jobs wait until their results can be stored: a member "
+                                  "has less than ",
+                                  StreamHealth::kReserveBytes >> 21,
+                                  " MiB of disk space, or the replicated state is full; fix: free "
+                                  "some space, or cancel the jobs"),
+                   .is_grave = true,
+                   .is_of_cluster = true,
+                   .next = "queue list"});
+  }
   if (health.entries_missing > 0) {
     all.push_back(
         {.text = StrCat("streams are under-replicated: it lacks ", entries(health.entries_missing),

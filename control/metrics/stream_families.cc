@@ -64,7 +64,7 @@ void add_stream_families(const StreamFigures& figures, FamilyList& families) {
   families.gauge("dist_stream_jobs_in_work", "Jobs currently claimed by an agent.");
   add(&ListedStream::in_work, of_jobs);
   families.counter("dist_stream_jobs_done_total",
-                   "Jobs that were acknowledged or moved to the dead-letter stream.");
+                   "Jobs that have ended: done, moved to the dead letters, or cancelled.");
   add(&ListedStream::done, of_jobs);
   families.gauge("dist_stream_untaken_seconds",
                  "How long jobs have been waiting with none in progress or completed.");

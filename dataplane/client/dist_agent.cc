@@ -36,6 +36,25 @@ dist_agent_error_t check_window(std::uint32_t& window) {
   return invalid("a window of " + std::to_string(window) + " is more than the limit of 1024");
 }
 
+dist_agent_error_t take_messages(dist_agent_source_t* source, std::int64_t timeout_ms,
+                                 const dist_agent_message_t** messages, std::size_t count,
+                                 std::size_t* taken, bool starts) {
+  if (taken != nullptr) *taken = 0;
+  return with_agent(agent_of(source), [&](Agent&) {
+    if (messages == nullptr || taken == nullptr) return null_pointer();
+    Source& from = *source->source;
+    for (Nanos deadline = deadline_in(timeout_ms); *taken < count; deadline = {}) {
+      if (*taken > 0 && !from.has_message()) break;
+      MessagePointer message;
+      if (const auto error = from.next(deadline, message, count - *taken, starts)) {
+        return *taken == 0 ? error : DIST_AGENT_OK;
+      }
+      messages[(*taken)++] = message.release();
+    }
+    return DIST_AGENT_OK;
+  });
+}
+
 // Joins the parts of a reply.
 dist_agent_error_t await_reply(Source& call, std::unique_ptr<Message>& reply) {
   for (std::string parts;;) {
@@ -144,19 +163,18 @@ dist_agent_error_t dist_agent_next(dist_agent_source_t* source, int64_t timeout_
 dist_agent_error_t dist_agent_next_many(dist_agent_source_t* source, int64_t timeout_ms,
                                         const dist_agent_message_t** messages, size_t count,
                                         size_t* taken) {
-  if (taken != nullptr) *taken = 0;
-  return with_agent(agent_of(source), [&](Agent&) {
-    if (messages == nullptr || taken == nullptr) return null_pointer();
-    Source& from = *source->source;
-    for (Nanos deadline = deadline_in(timeout_ms); *taken < count; deadline = {}) {
-      if (*taken > 0 && !from.has_message()) break;
-      MessagePointer message;
-      if (const auto error = from.next(deadline, message, count - *taken)) {
-        return *taken == 0 ? error : DIST_AGENT_OK;
-      }
-      messages[(*taken)++] = message.release();
-    }
-    return DIST_AGENT_OK;
+  return take_messages(source, timeout_ms, messages, count, taken, true);
+}
+
+dist_agent_error_t dist_agent_take(dist_agent_source_t* source, int64_t timeout_ms,
+                                   const dist_agent_message_t** messages, size_t count,
+                                   size_t* taken) {
+  return take_messages(source, timeout_ms, messages, count, taken, false);
+}
+
+dist_agent_error_t dist_agent_start(const dist_agent_message_t* message, uint64_t run_ms) {
+  return with_agent(agent_of(message), [&](Agent&) {
+    return own(message).source->start(own(message), kept_time(run_ms));
   });
 }
 
@@ -280,8 +298,8 @@ dist_agent_error_t dist_agent_pass(const dist_agent_message_t* message) {
 }
 
 bool dist_agent_revoked(const dist_agent_message_t* message) {
-  return with_agent(agent_of(message), [&](Agent& agent) {
-           return is_revoked(agent, own(message)) ? DIST_AGENT_LOST : DIST_AGENT_OK;
+  return with_agent(agent_of(message), [&](Agent&) {
+           return own(message).source->is_revoked(own(message)) ? DIST_AGENT_LOST : DIST_AGENT_OK;
          }) != DIST_AGENT_OK;
 }
 
@@ -292,6 +310,11 @@ uint64_t dist_agent_revocations(dist_agent_source_t* service) {
     return DIST_AGENT_OK;
   });
   return revocations;
+}
+
+dist_agent_error_t dist_agent_watch_revocations(dist_agent_t* agent, dist_agent_source_t** source) {
+  return make_source(agent, source,
+                     [&](Agent& self, SourceOut out) { return watch_revocations(self, out); });
 }
 
 dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message) {

@@ -96,18 +96,20 @@ typedef enum {
   DIST_AGENT_FAILURE = 6, /* in place of a reply; `data` says why, as text */
   DIST_AGENT_CAME = 7,    /* of presence: `sender` is there */
   DIST_AGENT_WENT = 8,    /* ... or no longer */
-  DIST_AGENT_RECEIPT = 9  /* of a post: `id` is its token; `data` says why, if `error` is set */
+  DIST_AGENT_RECEIPT = 9, /* of a post: `id` is its token; `data` says why, if `error` is set */
+  DIST_AGENT_REVOKED = 10 /* the call or job with that `request` is revoked */
 } dist_agent_kind_t;
 
 typedef enum {
-  DIST_AGENT_JOB_UNKNOWN = 0, /* there never was such a job, or its result is no longer kept */
+  DIST_AGENT_JOB_UNKNOWN = 0, /* there never was such a job, or the queue has forgotten its id */
   DIST_AGENT_JOB_WAITING = 1,
   DIST_AGENT_JOB_DELAYED = 2,  /* by its submitter, or before a retry */
   DIST_AGENT_JOB_RESERVED = 3, /* in a worker's window */
   DIST_AGENT_JOB_RUNNING = 4,
   DIST_AGENT_JOB_DEAD = 5,
   DIST_AGENT_JOB_DONE = 6,
-  DIST_AGENT_JOB_CANCELLED = 7
+  DIST_AGENT_JOB_CANCELLED = 7,
+  DIST_AGENT_JOB_EXPIRED = 8 /* it has ended, but its result is no longer kept */
 } dist_agent_job_state_t;
 
 /* The library makes it. It lives until dist_agent_release(), also beyond its source. Later releases
@@ -129,9 +131,11 @@ typedef struct {
   const char* last_error; /* of a job or dead letter: why its previous attempt failed; else "" */
   uint64_t history;       /* that `position` belongs to, for dist_agent_resume(); 0: not known */
   dist_agent_job_state_t state; /* of a result from dist_agent_watch_job(): the final one */
+  uint64_t request; /* of a message that takes an answer: a number that is unique in its agent */
 } dist_agent_message_t;
 
-/* Waits for the source's next message. Several threads share a source's messages. */
+/* Waits for the source's next message. Several threads share a source's messages. A call or job
+ * has started when this returns it; see dist_agent_take(). */
 DIST_NET_API dist_agent_error_t dist_agent_next(dist_agent_source_t* source, int64_t timeout_ms,
                                                 const dist_agent_message_t** message);
 /* Takes up to `count` messages that are there, and waits only for the first. `*taken` says how
@@ -149,9 +153,9 @@ DIST_NET_API uint64_t dist_agent_skipped(dist_agent_source_t* follower);
  * messages with a timeout of 0, until there are none. NULL ends the calls. */
 DIST_NET_API void dist_agent_notify(dist_agent_source_t* source, void (*on_ready)(void* context),
                                     void* context);
-/* Before the agent is closed. A call or job without an answer fails, as by dist_agent_fail(). An
- * event counts as read: a named follower's position moves behind it, unless its source is closed.
- */
+/* Before the agent is closed. A call or job without an answer fails, as by dist_agent_fail(); one
+ * that has not started is passed on. An event counts as read: a named follower's position moves
+ * behind it, unless its source is closed. */
 DIST_NET_API void dist_agent_release(const dist_agent_message_t* message);
 /* As above, for messages of one agent. */
 DIST_NET_API void dist_agent_release_many(const dist_agent_message_t* const* messages,
@@ -175,8 +179,24 @@ DIST_NET_API dist_agent_error_t dist_agent_serve(dist_agent_t* agent, const char
 DIST_NET_API dist_agent_error_t dist_agent_inbox(dist_agent_t* agent, uint32_t window,
                                                  dist_agent_source_t** source);
 
+/* A request is a call, a job, or an event of a consumer group. It is taken, started, perhaps
+ * revoked, and answered. Only its start uses an attempt.
+ *
+ * This is dist_agent_next_many() for a program that may not start at once what it takes, such as an
+ * event loop or a gateway. Until its start a job does not time out, for an hour at most. If it is
+ * released, failed or retried before, that counts as dist_agent_pass(). */
+DIST_NET_API dist_agent_error_t dist_agent_take(dist_agent_source_t* source, int64_t timeout_ms,
+                                                const dist_agent_message_t** messages, size_t count,
+                                                size_t* taken);
+/* Call it just before the handler runs. It does not wait, and does nothing for other messages. A
+ * job's timeout begins now, and again if it is started again. With a `run_ms` other than 0, the
+ * library extends the request for that long, whatever its queue's timeout, and then revokes it.
+ * DIST_AGENT_LOST: it is revoked, so release it. DIST_AGENT_INVALID_ARGUMENT: it is answered. */
+DIST_NET_API dist_agent_error_t dist_agent_start(const dist_agent_message_t* message,
+                                                 uint64_t run_ms);
 /* Replies to a call, or acknowledges a job with its result. It does not wait for the cluster: a job
- * whose acknowledgement is lost comes again. */
+ * whose acknowledgement is lost comes again. A job is done when its result is stored. While that
+ * finds no space, the job keeps its slot in the window, and does not time out. */
 DIST_NET_API dist_agent_error_t dist_agent_finish(const dist_agent_message_t* message,
                                                   const void* data, size_t size);
 /* A part of the reply to a call, before dist_agent_finish(). */
@@ -204,9 +224,13 @@ DIST_NET_API dist_agent_error_t dist_agent_pass(const dist_agent_message_t* mess
  * wait. A call is revoked when its timeout is over, its caller has closed it, or the caller's lease
  * has ended. Once this has returned true, a caller that still waits gets a failure as the reply. */
 DIST_NET_API bool dist_agent_revoked(const dist_agent_message_t* message);
-/* A number that changes when a message of this service becomes revoked. A program with many
- * handlers polls this, and calls dist_agent_revoked() only after a change. Also after a stop. */
+/* A number that changes when a message of this service becomes revoked. Also after a stop. */
 DIST_NET_API uint64_t dist_agent_revocations(dist_agent_source_t* service);
+/* A source with one DIST_AGENT_REVOKED for each request that is revoked from now on, while the
+ * program has it. Its answer still counts, until dist_agent_revoked() has returned true. With
+ * 100,000 unread messages, the source ends with DIST_AGENT_FULL. */
+DIST_NET_API dist_agent_error_t dist_agent_watch_revocations(dist_agent_t* agent,
+                                                             dist_agent_source_t** source);
 /* The job is still in work: the queue's patience begins anew. It does not wait for the cluster.
  * Unless the queue was declared with a patience, the library does this for a job's first hour. */
 DIST_NET_API dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message);
@@ -342,8 +366,8 @@ DIST_NET_API dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t 
 DIST_NET_API dist_agent_error_t dist_agent_kept_results(dist_agent_t* agent,
                                                         dist_agent_source_t** results);
 /* Puts jobs into a queue, as dist_agent_publish() does with events. Nobody has to serve it yet.
- * `results` may be NULL. Ids are below 2^53. Each agent counts on from a random one, so they differ
- * from those of other agents. */
+ * `results` may be NULL. Ids are below 2^53. An agent counts on from a random one for each queue,
+ * so they differ from those of other agents. */
 DIST_NET_API dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
                                                   const dist_agent_bytes_t* jobs, size_t count,
                                                   dist_agent_source_t* results, int64_t timeout_ms,
@@ -432,7 +456,8 @@ DIST_NET_API dist_agent_error_t dist_agent_job_watcher(dist_agent_t* agent,
 DIST_NET_API dist_agent_error_t dist_agent_watch_job(dist_agent_source_t* watcher,
                                                      const char* queue, uint64_t id);
 /* Waits for that message; release it. DIST_AGENT_TIMEOUT: the job has not ended. The cluster is
- * asked once even with a timeout of 0. DIST_AGENT_NOT_FOUND: its state is unknown. */
+ * asked once even with a timeout of 0. DIST_AGENT_NOT_FOUND: its state is
+ * DIST_AGENT_JOB_UNKNOWN or _EXPIRED, as dist_agent_last_error() says. */
 DIST_NET_API dist_agent_error_t dist_agent_result(dist_agent_t* agent, const char* queue,
                                                   uint64_t id, int64_t timeout_ms,
                                                   const dist_agent_message_t** result);

@@ -313,8 +313,9 @@ dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char* to, const vo
     if (const auto error = check_data(data, size)) return error;
     const dist_agent_bytes_t one{data, size};
     dist_agent_written_t result{};
-    return append(self, stream_name(DIST_AGENT_INBOX, to), self.new_entry(++self.last_job),
-                  {&one, 1}, deadline_in(timeout_ms), result);
+    const std::string inbox = stream_name(DIST_AGENT_INBOX, to);
+    return append(self, inbox, self.new_entry(self.take_job_ids(inbox, 1)), {&one, 1},
+                  deadline_in(timeout_ms), result);
   });
 }
 

@@ -234,8 +234,16 @@ class Message {
   std::string_view last_error() const { return message_->last_error; }  // of a job or dead letter
   raft_node_id_t node() const { return message_->node; }
   dist_agent_job_state_t state() const { return message_->state; }  // of Queue::result()
+  std::uint64_t request() const { return message_->request; }       // see Agent::revocations()
   const dist_agent_message_t* handle() const { return message_.get(); }
 
+  // Of a request from Source::take(). False: it is revoked, and must not run. See
+  // dist_agent_start().
+  bool start(Duration run_time = Duration::zero()) const {
+    const auto error = dist_agent_start(message_.get(), internal::to_long_ms(run_time));
+    if (error != DIST_AGENT_LOST) internal::check(error);
+    return error == DIST_AGENT_OK;
+  }
   // Replies to a call, or acknowledges a job.
   void finish(Data result = {}) const {
     internal::check(dist_agent_finish(message_.get(), result.data(), result.size()));
@@ -295,6 +303,16 @@ class Source {
   std::optional<Message> poll(Duration timeout = Duration::zero()) const {
     const dist_agent_message_t* message = nullptr;
     const auto error = dist_agent_next(source_.get(), internal::to_ms(timeout), &message);
+    if (error == DIST_AGENT_TIMEOUT) return std::nullopt;
+    internal::check(error);
+    return Message(source_.get_deleter().agent, message);
+  }
+  // As poll(), but a request has not started: see Message::start().
+  std::optional<Message> take(Duration timeout = Duration::zero()) const {
+    const dist_agent_message_t* message = nullptr;
+    std::size_t count = 0;
+    const auto error =
+        dist_agent_take(source_.get(), internal::to_ms(timeout), &message, 1, &count);
     if (error == DIST_AGENT_TIMEOUT) return std::nullopt;
     internal::check(error);
     return Message(source_.get_deleter().agent, message);
@@ -865,6 +883,13 @@ class Agent {
   [[nodiscard]] Source kept_results() const {
     dist_agent_source_t* source = nullptr;
     internal::check(dist_agent_kept_results(handle(), &source));
+    return {agent_, source};
+  }
+
+  // A DIST_AGENT_REVOKED for each request of this agent that is revoked from now on.
+  [[nodiscard]] Source revocations() const {
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_watch_revocations(handle(), &source));
     return {agent_, source};
   }
 

@@ -13,9 +13,10 @@ enum class StreamState : std::uint8_t {
   kLost,             // no member has some entries, and no operator has accepted that
   kDiskFull,
   kLimitReached,  // of the cluster's streams or named followers
+  kJobsWait,      // finished jobs wait until their results can be stored
 };
-inline constexpr std::array kStreamStateNames = {"checking", "repairing", "under_replicated",
-                                                 "lost",     "disk_full", "limit_reached"};
+inline constexpr std::array kStreamStateNames = {
+    "checking", "repairing", "under_replicated", "lost", "disk_full", "limit_reached", "jobs_wait"};
 
 struct StreamHealth {
   // Publishers are refused while a member's disk has less room, so that the log can go on.

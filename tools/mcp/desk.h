@@ -1,4 +1,4 @@
-// All that tools and resources work on. A thread of its own keeps the open jobs and letters.
+// All that tools and resources work on. A thread of its own tells the model of revoked requests.
 #pragma once
 
 #include <thread>
@@ -37,15 +37,24 @@ class Desk {
   Notes notes{member};
 
  private:
-  static constexpr Duration kKeepingTurn{200};
-
+  // The bell rings for each revocation, and for a call to a queue whose job the model holds.
   void keep() {
-    for (; !keeping_.is_ended(); keeping_.pause(kKeepingTurn)) {
-      mailbox.tend(Clock::now());
-      jobs.tend(Clock::now());
+    const auto look = [this] {
+      while (const auto revoked = revocations_.poll()) {
+        mailbox.on_revoked(revoked->request());
+        jobs.on_revoked(revoked->request());
+      }
+      jobs.pass_calls();
+      return false;
+    };
+    try {
+      while (!keeping_.is_ended()) keeping_.until(std::chrono::hours(1), look);
+    } catch (const Error&) {
+      return;  // the agent was interrupted, or its node is of another release
     }
   }
 
+  const Source revocations_ = member.bell.attach(member.agent.revocations());
   Wait keeping_{member.bell};
   std::thread keeper_{[this] { keep(); }};
 };

@@ -140,8 +140,13 @@ std::string job_result(Desk& desk, const Arguments& given, Wait& wait) {
   }
   if (result->state() == DIST_AGENT_JOB_UNKNOWN) {
     throw Refusal{cat("Nothing is known of ", job,
-                      ". Its result is no longer kept, or there never "
-                      "was such a job.\nNext: list_streams shows the queues.")};
+                      ". There never was such a job, or it ended long ago.\nNext: list_streams "
+                      "shows the queues.")};
+  }
+  if (result->state() == DIST_AGENT_JOB_EXPIRED) {
+    throw Refusal{
+        cat("The result of ", job,
+            " is no longer kept. The job has ended.\nNext: submit_job, to run it again.")};
   }
   const bool may_resubmit = result->state() == DIST_AGENT_JOB_DEAD && !me.terms.is_read_only;
   return cat(me.quoter.quote(result_heading(*result, job), result->text(), kLongBytesMax), "Next: ",

@@ -91,6 +91,8 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
       held->shown_by = RequestNumber::kNone;
       return "You still hold this job.\n" + words_of(*held);
     }
+    if (held_.size() >= kHeldMax)
+      held_.remove_if([](const Held& one) { return one.job.revoked(); });
     if (held_.size() >= kHeldMax) {
       throw Refusal{cat("You hold ", kHeldMax, " jobs.\nNext: finish_job id=", held_.front().id)};
     }
@@ -101,22 +103,20 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   const auto fetched_at = Clock::now() + 4 * (Clock::now() - asked_at);
   std::optional<Message> job;
   if (!wait.until(time_until(std::max(end, fetched_at)),
-                  [&] { return (job = source.poll()).has_value(); })) {
+                  [&] { return (job = source.take()).has_value(); })) {
     return no_job();
   }
   if (job->kind() == DIST_AGENT_CALL) return mailbox_.adopt(*std::move(job), wait);
-  const Extension extension(member_.glance(DIST_AGENT_QUEUE, queue).keep.patience);
   const std::lock_guard lock(mutex_);
-  if (wait.is_ended()) {
+  if (wait.is_ended() || !job->start(member_.terms.hold)) {
     source.close();
-    job->pass();
     return no_job();
   }
   // Old stored jobs may share an id.
   std::string id = job_name(job->id());
   if (std::ranges::count(held_, id, &Held::id) > 0) id = member_.quoter.make_id(id);
   held_.push_back({id, queue, *std::move(job), std::move(source), Clock::now() + member_.terms.hold,
-                   extension, wait.request()});
+                   wait.request()});
   return words_of(held_.back());
 }
 
@@ -176,28 +176,21 @@ bool Jobs::has_shown(RequestNumber request) {
   return std::ranges::find(held_, request, &Held::shown_by) != held_.end();
 }
 
-void Jobs::tend(Clock::time_point now) {
+// The answer has an effect only if the job's time is over, and it is still this agent's.
+void Jobs::on_revoked(std::uint64_t request) {
   const std::lock_guard lock(mutex_);
-  held_.remove_if([now](Held& held) {
-    if (now < held.end) return false;
-    held.source.close();
-    (void)dist_agent_fail(held.job.handle(), "the model did not finish it in time");
-    return true;
-  });
-  for (Held& held : held_) {
-    if (held.is_revoked) continue;
-    if (held.job.revoked()) {
-      held.is_revoked = true;
-      held.source.close();
-      mailbox_.add_notice(held.id, revoked_text(held.id) + " Stop working on it.");
-      continue;
-    }
-    held.extension.maybe_extend(held.job, now);
-    const dist_agent_message_t* call = nullptr;
-    while (dist_agent_next(held.source.handle(), 0, &call) == DIST_AGENT_OK) {
-      (void)dist_agent_pass(call);
-      dist_agent_release(call);
-    }
+  const auto held =
+      std::ranges::find(held_, request, [](const Held& one) { return one.job.request(); });
+  if (held == held_.end()) return;
+  held->source.close();
+  (void)dist_agent_fail(held->job.handle(), "the model did not finish it in time");
+  mailbox_.add_notice(held->id, revoked_text(held->id) + " Stop working on it.");
+}
+
+void Jobs::pass_calls() {
+  const std::lock_guard lock(mutex_);
+  for (const Held& held : held_) {
+    while (held.source.handle() != nullptr && held.source.take()) continue;
   }
 }
 

@@ -2,7 +2,7 @@
 // throw a Refusal or an Error. Any thread may use it.
 //
 // Jobs are taken only during a wait, so none waits here while other agents are idle. A job is
-// extended until it is finished or Terms::hold is over. If the process dies, it is given out again.
+// revoked when Terms::hold is over. If the process dies, it is given out again.
 #pragma once
 
 #include <list>
@@ -27,8 +27,10 @@ class Jobs {
   // A job that the model never got goes back.
   void settle(RequestNumber request, Fate fate);
   bool has_shown(RequestNumber request);
-  // Several times a second: extends jobs, fails old ones, and reports revoked ones.
-  void tend(Clock::time_point now);
+  // Of any request of the agent. It gives a job back, and tells the model.
+  void on_revoked(std::uint64_t request);
+  // Calls to a queue whose job the model holds go to other agents.
+  void pass_calls();
 
  private:
   struct Held {
@@ -36,9 +38,7 @@ class Jobs {
     Message job;
     Source source;  // lets others see who works on the queue; closed before the job is answered
     Clock::time_point end;
-    Extension extension;
-    RequestNumber shown_by;   // none: the model has it
-    bool is_revoked = false;  // and the mailbox was told
+    RequestNumber shown_by;  // none: the model has it
   };
 
   std::string words_of(const Held& held);

@@ -13,6 +13,7 @@ constexpr std::size_t kItemsOfKindMax = 50;  // further ones stay in their sourc
 constexpr std::size_t kOwnCallsMax = 64;
 constexpr std::size_t kSubmittedMax = 10'000;
 constexpr std::size_t kReplyBytesMax = 16 << 20;
+constexpr Duration kLetterHold = std::chrono::years(1);
 
 }  // namespace
 
@@ -52,8 +53,7 @@ Mailbox::Item Mailbox::item_of_call(Message call) {
   return {.kind = Kind::kCall,
           .heading = cat("Call ", id, " ", from_agent(call)),
           .message = std::move(call),
-          .id = id,
-          .end = Clock::now() + member_.terms.hold};
+          .id = id};
 }
 
 std::optional<Mailbox::Item> Mailbox::poll_reply(OwnCall& call) const {
@@ -101,13 +101,12 @@ bool Mailbox::has_room(Kind kind) const {
 }
 
 void Mailbox::collect_letters(const Source& inbox) {
-  while (auto letter = has_room(Kind::kLetter) ? inbox.poll() : std::nullopt) {
+  while (auto letter = has_room(Kind::kLetter) ? inbox.take() : std::nullopt) {
     Showing showing;
     if (letter->attempt() > 1) showing.mark_as_repeat();
     items_.push_back({.kind = Kind::kLetter,
                       .heading = "Letter " + from_agent(*letter),
                       .message = std::move(letter),
-                      .extension = Extension(inbox_patience_),
                       .showing = showing});
   }
 }
@@ -147,7 +146,8 @@ void Mailbox::collect_results(bool of_watched) {
     const std::string id = job_name(result->id());
     const std::string job =
         known ? cat("your ", id, " in ", in_quotes(known.mapped().queue)) : "your earlier " + id;
-    if (of_watched && result->state() == DIST_AGENT_JOB_UNKNOWN) {
+    if (of_watched &&
+        (result->state() == DIST_AGENT_JOB_UNKNOWN || result->state() == DIST_AGENT_JOB_EXPIRED)) {
       remark(cat("The result of ", job, " is no longer kept."));
       continue;
     }
@@ -164,7 +164,7 @@ void Mailbox::collect() {
     call = reply ? own_calls_.erase(call) : std::next(call);
     if (reply) items_.push_back(*std::move(reply));
   }
-  while (auto call = calls_ && has_room(Kind::kCall) ? calls_->poll() : std::nullopt) {
+  while (auto call = calls_ && has_room(Kind::kCall) ? calls_->take() : std::nullopt) {
     if (!call->revoked()) items_.push_back(item_of_call(*std::move(call)));
   }
   for (const bool of_watched : {false, true}) collect_results(of_watched);
@@ -221,6 +221,13 @@ std::string Mailbox::advice() const {
   return open.empty() ? "" : cat("answer_call ", join(open, ", "), "; then ");
 }
 
+// A letter stays with this agent until its client has it. A revoked call goes by on_revoked().
+void Mailbox::show(Item& item, const Wait& wait) const {
+  item.showing.show(wait.request());
+  if (item.message)
+    (void)item.message->start(item.kind == Kind::kCall ? member_.terms.hold : kLetterHold);
+}
+
 std::string Mailbox::show_news(const Wait& wait) {
   if (wait.is_ended()) return "";
   const std::size_t bytes_max = count_unshown() == 1 ? kLongBytesMax : kShortBytesMax;
@@ -229,8 +236,7 @@ std::string Mailbox::show_news(const Wait& wait) {
   for (Item& item : items_) {
     if (item.showing.is_shown()) continue;
     text += words_of(item, bytes_max);
-    item.showing.show(wait.request());
-    item.extension = Extension(inbox_patience_);
+    show(item, wait);
     bytes += item.text().size();
     if (++count == kTextsMax || bytes >= kShownBytesMax) break;
   }
@@ -238,7 +244,7 @@ std::string Mailbox::show_news(const Wait& wait) {
 }
 
 std::string Mailbox::show_one(Item item, const Wait& wait) {
-  if (!wait.is_ended()) item.showing.show(wait.request());
+  if (!wait.is_ended()) show(item, wait);
   items_.push_back(std::move(item));
   member_.bell.ring();
   return words_of(items_.back(), kLongBytesMax);
@@ -261,7 +267,6 @@ std::string Mailbox::wait_for_messages(Wait& wait, Duration time) {
     kept = member_.glance(DIST_AGENT_INBOX, member_.agent.name());
     has_news();
     const std::lock_guard lock(mutex_);
-    if (kept.keep.patience != Duration{}) inbox_patience_ = kept.keep.patience;
     text = show_news(wait);
   }
   const bool is_quiet = text.empty();
@@ -440,20 +445,18 @@ bool Mailbox::has_shown(RequestNumber request) {
                              [&](const Item& item) { return item.showing.is_shown_by(request); });
 }
 
-void Mailbox::tend(Clock::time_point now) {
-  std::list<Item> late;  // a call fails when it ends, which may wait for room
+void Mailbox::on_revoked(std::uint64_t request) {
+  std::list<Item> revoked;  // a call fails when it ends, which may wait for room
   const std::lock_guard lock(mutex_);
-  for (auto next = items_.begin(); next != items_.end();) {
-    const auto item = next++;
-    if (item->kind == Kind::kLetter) item->extension.maybe_extend(*item->message, now);
-    if (item->kind != Kind::kCall) continue;
-    const bool is_revoked = item->message->revoked();
-    if (is_revoked && item->showing.is_shown()) {
-      push_notice(item->id,
-                  cat("The caller of ", item->id, " has stopped waiting. Stop working on it."));
-    }
-    if (is_revoked || now >= item->end) late.splice(late.end(), items_, item);
+  const auto call = std::ranges::find_if(items_, [request](const Item& item) {
+    return item.kind == Kind::kCall && item.message->request() == request;
+  });
+  if (call == items_.end()) return;
+  if (call->showing.is_shown()) {
+    push_notice(call->id,
+                cat("The caller of ", call->id, " has stopped waiting. Stop working on it."));
   }
+  revoked.splice(revoked.end(), items_, call);
 }
 
 }  // namespace ringroad::mcp

@@ -3,8 +3,7 @@
 // may use it.
 //
 // A message is shown, and stays until settle() says that the client has it. A call stays until it
-// is answered. The inbox is open only during a wait: a letter that the library holds unseen would
-// use up its attempts.
+// is answered. Calls and letters start when they are shown. The inbox is open only during a wait.
 #pragma once
 
 #include <atomic>
@@ -48,8 +47,8 @@ class Mailbox {
   // The open ones, for a client that starts again.
   void show_calls_again();
   bool has_shown(RequestNumber request);
-  // Several times a second: extends letters, and ends calls that are revoked or too old.
-  void tend(Clock::time_point now);
+  // Of any request of the agent. A call is revoked after Terms::hold at the latest.
+  void on_revoked(std::uint64_t request);
 
  private:
   enum class Kind { kLetter, kCall, kReply, kResult, kNotice };
@@ -61,8 +60,6 @@ class Mailbox {
     std::optional<Message> message = {};
     std::string reply = {};  // its parts, joined
     std::string id = {};     // of a call, or of what a notice is about
-    Clock::time_point end = {};
-    Extension extension = {};
     bool is_bad = false;     // a call has failed
     bool is_remark = false;  // the heading is all
     Showing showing = {};
@@ -92,6 +89,7 @@ class Mailbox {
   void push_notice(const std::string& id, const std::string& text);
   void erase_notice(const std::string& id);
   void collect();
+  void show(Item& item, const Wait& wait) const;
   // Empty: another request has shown them.
   std::string show_news(const Wait& wait);
   // Keeps the item, and returns its words.
@@ -105,7 +103,6 @@ class Mailbox {
   std::optional<Source> calls_;
   std::list<Item> items_;
   std::list<OwnCall> own_calls_;
-  Duration inbox_patience_{};
   std::atomic<int> submits_ = 0;  // under way. A result waits for them: its job may be one of them
   std::shared_ptr<const Source> results_;  // it ends before the items, so they are not read
   std::shared_ptr<const Source> watcher_;

@@ -86,17 +86,6 @@ std::string Member::quote_event(const Message& event, std::string_view remark) {
                                event.text(), kShortBytesMax);
 }
 
-// Without a known patience it takes a short one.
-Extension::Extension(Duration patience)
-    : interval_(patience == Duration{} ? Duration(1'000) : patience / 4),
-      next_(Clock::now() + interval_) {}
-
-void Extension::maybe_extend(const Message& job, Clock::time_point now) {
-  if (now < next_) return;
-  next_ = now + interval_;
-  (void)dist_agent_extend(job.handle());  // if it fails, the job is given out again
-}
-
 std::string job_name(std::uint64_t id) { return cat("job-", id); }
 
 std::string from_agent(const Message& message) {

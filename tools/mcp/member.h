@@ -44,18 +44,6 @@ struct Member {
   Quoter quoter;
 };
 
-// Keeps a job or a letter with this agent beyond its queue's patience.
-class Extension {
- public:
-  Extension() = default;
-  explicit Extension(Duration patience);
-  void maybe_extend(const Message& job, Clock::time_point now);
-
- private:
-  Duration interval_{};
-  Clock::time_point next_{};
-};
-
 // "job-" and the id that programs see.
 std::string job_name(std::uint64_t id);
 std::string from_agent(const Message& message);  // from agent "bob"

@@ -46,7 +46,7 @@ async def test_a_read_that_gives_up_uses_no_attempt(_: harness.Scene, me: AsyncA
 @with_agents
 def test_what_comes_with_ctrl_c_is_not_lost(_: harness.Scene, me: Agent, reader: Agent) -> None:
     library = load()
-    real_next = library.dist_agent_next
+    real_next = library.dist_agent_take
 
     def interrupted_next(*arguments: object) -> int:
         if code := real_next(*arguments):
@@ -54,7 +54,7 @@ def test_what_comes_with_ctrl_c_is_not_lost(_: harness.Scene, me: Agent, reader:
         raise KeyboardInterrupt
 
     def interrupt(source: ringroad.Source[ringroad.Entry]) -> None:
-        with mock.patch.object(library, "dist_agent_next", interrupted_next):
+        with mock.patch.object(library, "dist_agent_take", interrupted_next):
             try:
                 raise AssertionError(source.next(LONG))
             except KeyboardInterrupt:

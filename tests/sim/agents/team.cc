@@ -43,7 +43,7 @@ void Team::run_thread(Source& source, Thread& thread, const Handler& handler,
       thread.plan = handler(*thread.job);
     }
     const Message& job = *thread.job;
-    const bool stops = options.heeds_revocation && is_revoked(agent, job);
+    const bool stops = options.heeds_revocation && source.is_revoked(job);
     revocations += stops ? 1 : 0;
     if (!stops && now() < thread.started_at + thread.plan.time) return;
     if (thread.plan.crashes) return halt(agent);

@@ -22,10 +22,11 @@ library.py      libringroad by ctypes, for the others
 from ringroad.agent import Agent, AgentInfo, JobInfo, StreamInfo, Term, Topic
 from ringroad.async_agent import AsyncAgent
 from ringroad.deliveries import Request
-from ringroad.errors import (AgentError, Closed, Denied, Disconnected, Failed, Full, HistoryLost,
-                             InvalidArgument, Lost, NameTaken, NoReceiver, NotConnected, NotFound,
-                             NotLast, Pass, Postpone, RegistryError, Reject, Retry, RingroadError,
-                             TimedOut, TooLarge, Unavailable, Undelivered, Unsupported, WouldBlock)
+from ringroad.errors import (AgentError, Closed, Denied, Disconnected, Expired, Failed, Full,
+                             HistoryLost, InvalidArgument, Lost, NameTaken, NoReceiver,
+                             NotConnected, NotFound, NotLast, Pass, Postpone, RegistryError, Reject,
+                             Retry, RingroadError, TimedOut, TooLarge, Unavailable, Undelivered,
+                             Unsupported, WouldBlock)
 from ringroad.node import HIGH, LOW, NORMAL, Claim, Message, Node, Outcome
 from ringroad.registry import Event, Item, Lease, Registry, Write
 from ringroad.results import JobResult
@@ -35,9 +36,9 @@ from ringroad.writes import Written
 
 __all__ = ["HIGH", "LOW", "NORMAL", "Agent", "AgentError", "AgentInfo", "AsyncAgent", "Change",
            "Claim", "Closed", "DeadLetter", "Denied", "Disconnected", "Done", "Entry", "Event",
-           "Failed", "Full", "HistoryLost", "InvalidArgument", "Item", "JobInfo", "JobResult",
-           "Lease", "Lost", "Message", "NameTaken", "NoReceiver", "Node", "NotConnected",
-           "NotFound", "NotLast", "Outcome", "Pass", "Postpone", "Registry", "RegistryError",
-           "Reject", "Request", "Retry", "RingroadError", "Service", "Source", "StreamInfo", "Term",
-           "TimedOut", "TooLarge", "Topic", "Unavailable", "Undelivered", "Unsupported",
-           "WouldBlock", "Write", "Written"]
+           "Expired", "Failed", "Full", "HistoryLost", "InvalidArgument", "Item", "JobInfo",
+           "JobResult", "Lease", "Lost", "Message", "NameTaken", "NoReceiver", "Node",
+           "NotConnected", "NotFound", "NotLast", "Outcome", "Pass", "Postpone", "Registry",
+           "RegistryError", "Reject", "Request", "Retry", "RingroadError", "Service", "Source",
+           "StreamInfo", "Term", "TimedOut", "TooLarge", "Topic", "Unavailable", "Undelivered",
+           "Unsupported", "WouldBlock", "Write", "Written"]

@@ -57,14 +57,15 @@ class Request:
 class Delivery:
     """Holds a message until its first answer, also if the agent is closed meanwhile.
 
-    The handler answers it, or the thread that closes the agent does when the grace is over.
+    The handler answers it, or the thread that closes the agent does when the grace is over. The
+    library knows whether it has started or is revoked, and what an answer means then.
     """
 
     def __init__(self, agent: Handle, handle: Received) -> None:
         self._agent, self._handle, self._lock = agent, handle, threading.RLock()
-        self._has_begun = False
         self._pointer: ctypes.c_void_p | None = handle.__enter__()  # None once it is answered
         message, data = message_at(self._pointer)
+        self.number: int = message.request
         self.request = Request(data, text_of(message.name), text_of(message.sender),
                                message.kind == _JOB, message.id, message.attempt, handle,
                                text_of(message.last_error), message.missed)
@@ -75,12 +76,13 @@ class Delivery:
         with self._lock:
             return bool(self._pointer and load().dist_agent_revoked(self._pointer))
 
-    def begin(self) -> bool:
+    def start(self) -> bool:
         """Call it just before the handler. False: the request has gone back, and must not run."""
         with self._lock:
-            self._has_begun = self._pointer is not None
-            self._handle.mark_seen()
-            return self._has_begun
+            if self._pointer and load().dist_agent_start(self._pointer, 0) == 0:
+                return True
+        self.fail(Pass())
+        return False
 
     def finish(self, result: Data | None) -> None:
         """The handler has returned."""
@@ -138,7 +140,7 @@ class Delivery:
         library = load()
         why = _describe(error)[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(errors="replace")
         is_postponed = isinstance(error, Postpone) and self.request.is_job
-        if isinstance(error, Pass) or not self._has_begun:
+        if isinstance(error, Pass):
             library.dist_agent_pass(message)
         elif isinstance(error, Retry):
             retry = library.dist_agent_postpone if is_postponed else library.dist_agent_retry

@@ -1,7 +1,7 @@
 """Runs the handlers of one service as asyncio tasks, and cancels those whose request is revoked.
 
 One thread waits in the library for as many requests as there are free slots. So the other jobs in
-the window stay reserved; with dist_agent_notify() they would all count as started.
+the window stay reserved, and go to other workers if they have to wait.
 """
 from __future__ import annotations
 
@@ -9,20 +9,20 @@ import asyncio
 import contextlib
 import ctypes
 import functools
+import math
 import threading
 import typing
 
 from ringroad import helpers
 from ringroad.arguments import Data
 from ringroad.deliveries import Delivery, Request
-from ringroad.errors import Failed, Pass, Retry
-from ringroad.handles import Handle, Received, check, release_unseen
+from ringroad.errors import AgentError, Closed, Failed, Pass, Retry
+from ringroad.handles import Handle, Received, check, message_at
 from ringroad.library import load
 from ringroad.serving import UNFINISHED, Runner
-from ringroad.waiters import Coroutine
+from ringroad.waiters import Coroutine, TaskWaiter
 
 AsyncHandler = typing.Callable[[Request], Coroutine[typing.Optional[Data]]]
-_POLL = 0.1  # seconds between two looks for revoked requests, while handlers run
 _REPLY_THREADS = 2
 
 
@@ -35,30 +35,27 @@ class Dispatcher(Runner):
         self._handler, self._slots, self._loop = handler, slots, loop
         self._changed = threading.Condition()
         self._replies = helpers.Pool(_REPLY_THREADS)
-        self._tasks: dict[Delivery, asyncio.Task[Data | None]] = {}  # that were not cancelled
-        self._new: list[Delivery] = []  # started since the last poll
-        self._revocations = 0
-        self._poller: asyncio.Task[None] | None = None
+        self._tasks: dict[int, asyncio.Task[Data | None]] = {}  # by request, unless cancelled
+        self._watcher: asyncio.Task[None] | None = None  # of revocations, while there are tasks
 
     # ---- in the dispatcher's thread ----
 
     def work(self) -> None:
-        with self.source:  # _poll() needs it while handlers run
-            try:
-                while True:
-                    with self._changed:
-                        self._changed.wait_for(lambda: len(self.running) < self._slots)
-                        free = self._slots - len(self.running)
-                    self._hand_over(self._take(free))
-            finally:
+        try:
+            while True:
                 with self._changed:
-                    self._changed.wait_for(lambda: not self.running)
+                    self._changed.wait_for(lambda: len(self.running) < self._slots)
+                    free = self._slots - len(self.running)
+                self._hand_over(self._take(free))
+        finally:
+            with self._changed:
+                self._changed.wait_for(lambda: not self.running)
 
     def _take(self, count: int) -> list[Delivery]:
         library = load()
         pointers, taken = (ctypes.c_void_p * count)(), ctypes.c_size_t()
         with self.source as source:
-            check(library.dist_agent_next_many(source, -1, pointers, count, taken))
+            check(library.dist_agent_take(source, -1, pointers, count, taken))
         left, deliveries = list(pointers)[:taken.value][::-1], []
         try:
             while left:
@@ -67,7 +64,7 @@ class Dispatcher(Runner):
                 deliveries.append(Delivery(self.agent, message))
         except BaseException:  # the agent was closed meanwhile
             for pointer in left:
-                release_unseen(pointer)
+                library.dist_agent_release(pointer)
             for delivery in deliveries:
                 delivery.fail(Pass())
             raise
@@ -80,25 +77,31 @@ class Dispatcher(Runner):
             self._loop.call_soon_threadsafe(self._start, deliveries)
         except RuntimeError:  # the loop is closed
             self.source.close()
-            for delivery in deliveries:
-                delivery.fail(Pass())
             self.abandon()
 
     # ---- in the event loop ----
 
     def _start(self, deliveries: list[Delivery]) -> None:
+        if self._watcher is None:
+            with contextlib.suppress(Closed):
+                source = self.agent.source("service", load().dist_agent_watch_revocations)
+                self._watcher = self._loop.create_task(self._cancel_revoked(source))
+                self._watcher.add_done_callback(lambda _: source.close())
         for delivery in deliveries:
-            task = self._tasks[delivery] = self._loop.create_task(self._call(delivery))
+            task = self._tasks[delivery.number] = self._loop.create_task(self._call(delivery))
             task.add_done_callback(functools.partial(self._on_done, delivery))
-        self._new += deliveries
-        if self._poller is None or self._poller.done():
-            self._poller = self._loop.create_task(self._poll())
 
     async def _call(self, delivery: Delivery) -> Data | None:
-        return await self._handler(delivery.request) if delivery.begin() else None
+        return await self._handler(delivery.request) if delivery.start() else None
 
     def _on_done(self, delivery: Delivery, task: asyncio.Task[Data | None]) -> None:
-        is_cancelled_here = self._tasks.pop(delivery, None) is None
+        if self._watcher and self._watcher.cancelled():  # asyncio.run() ends, and cancels all tasks
+            self._tasks.clear()
+            self.source.close()
+        is_cancelled_here = self._tasks.pop(delivery.number, None) is None
+        if self._watcher and not self._tasks:
+            self._watcher.cancel()
+            self._watcher = None
         # A handler that suppresses its cancellation may return only a part of its result.
         if not task.cancelled() and (task.exception() is not None or not is_cancelled_here):
             error = task.exception()
@@ -123,30 +126,17 @@ class Dispatcher(Runner):
         else:
             self._replies.start(answer)  # the library waits for a caller that reads slowly
 
-    async def _poll(self) -> None:
-        try:
-            while self._tasks or self._new:
-                await asyncio.sleep(_POLL)
-                for delivery in self._perhaps_revoked():
-                    if delivery in self._tasks and delivery.is_revoked:
-                        self._tasks.pop(delivery).cancel()
-        except asyncio.CancelledError:  # at its end, asyncio.run() cancels the handlers too
-            self._tasks.clear()
-            raise
-
-    def _perhaps_revoked(self) -> list[Delivery]:
-        new, self._new = self._new, []
-        seen = self._revocations
-        with self._changed:
-            if self.running:  # else work() may have freed the source
-                self._revocations = load().dist_agent_revocations(self.source.pointer)
-        return new if self._revocations == seen else list(self._tasks)
+    async def _cancel_revoked(self, revocations: Handle) -> None:
+        waiter = TaskWaiter(0)
+        with contextlib.suppress(AgentError):  # the agent is closed
+            while notice := await waiter.receive(self.agent, revocations, math.inf):
+                with contextlib.closing(notice), notice as pointer:
+                    if task := self._tasks.pop(message_at(pointer)[0].request, None):
+                        task.cancel()
 
     def _cancel_all(self) -> None:
         # A task that has just ended cannot be cancelled, and its result counts.
         self._tasks = {key: task for key, task in self._tasks.items() if not task.cancel()}
-        if self._poller is not None:
-            self._poller.cancel()
 
     # ---- in any thread ----
 

@@ -132,7 +132,11 @@ class InvalidArgument(AgentError, ValueError):
 
 
 class NotFound(AgentError):
-    """There is no such topic or queue, or a job's result is unknown."""
+    """There is no such topic or queue, or no such job."""
+
+
+class Expired(NotFound):
+    """The job has ended, but its result is no longer kept."""
 
 
 class Lost(AgentError):

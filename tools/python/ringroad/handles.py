@@ -116,21 +116,11 @@ class Handle:
         return self.make(what, load().dist_agent_source_close, function, *arguments)
 
 
-def release_unseen(message: ctypes.c_void_p | int) -> None:
-    """Releases a message that the program never got. A job or inbox message uses no attempt."""
-    library = load()
-    library.dist_agent_pass(message)  # it refuses other kinds, and what has an answer
-    library.dist_agent_release(message)
-
-
 class Received(Handle):
-    """A message from a source. Closing it before mark_seen() gives it back untried."""
+    """A message that was taken from a source. Closing a request before its start passes it on."""
 
     def __init__(self, agent: Handle) -> None:
-        super().__init__("message", release_unseen, agent)
-
-    def mark_seen(self) -> None:
-        self._free = load().dist_agent_release
+        super().__init__("message", load().dist_agent_release, agent)
 
 
 def message_at(pointer: ctypes.c_void_p) -> tuple[AgentMessage, bytes]:

@@ -121,7 +121,7 @@ class AgentMessage(ctypes.Structure):
                 ("sender", c_char_p), ("position", c_uint64), ("missed", c_uint64),
                 ("id", c_uint64), ("time_ns", c_uint64), ("attempt", c_uint32), ("node", c_uint32),
                 ("error", c_int), ("headers", AgentBytes), ("last_error", c_char_p),
-                ("history", c_uint64), ("state", c_int)]
+                ("history", c_uint64), ("state", c_int), ("request", c_uint64)]
 
 
 class AgentKeep(ctypes.Structure):
@@ -248,8 +248,8 @@ FUNCTIONS: Functions = {
     "dist_agent_last_error": (c_char_p,),
     "dist_agent_name": (c_char_p, c_void_p),
     "dist_agent_data_bytes_max": (c_size_t, c_void_p),
-    "dist_agent_next": (c_int, c_void_p, c_int64, _MADE),
-    "dist_agent_next_many": (c_int, c_void_p, c_int64, _MADE, c_size_t, POINTER(c_size_t)),
+    "dist_agent_take": (c_int, c_void_p, c_int64, _MADE, c_size_t, POINTER(c_size_t)),
+    "dist_agent_start": (c_int, c_void_p, c_uint64),
     "dist_agent_notify": (None, c_void_p, c_void_p, c_void_p),
     "dist_agent_release": (None, c_void_p),
     "dist_agent_source_stop": (None, c_void_p),
@@ -301,7 +301,7 @@ FUNCTIONS: Functions = {
     "dist_agent_result": (c_int, c_void_p, c_char_p, c_uint64, c_int64, _MADE),
     "dist_agent_resume": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_uint64, c_int64,
                           _MADE),
-    "dist_agent_revocations": (c_uint64, c_void_p),
+    "dist_agent_watch_revocations": (c_int, c_void_p, _MADE),
     "dist_agent_set_queue": (c_int, c_void_p, c_char_p, POINTER(AgentQueueSettings), c_uint32,
                              c_int64),
     "dist_agent_skipped": (c_uint64, c_void_p),

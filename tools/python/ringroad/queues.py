@@ -54,8 +54,8 @@ class Queues:
     def result(self, queue: str, job: int, timeout: float | None = TIMEOUT) -> JobResult:
         """Waits for the end of the job with that id, which any program may have submitted.
 
-        TimedOut: it has not ended; a timeout of 0 asks once. NotFound: there never was such a job,
-        or its result is no longer kept.
+        TimedOut: it has not ended; a timeout of 0 asks once. NotFound: there never was such a job.
+        Its subclass Expired: the job has ended, but its result is no longer kept.
         """
         return run(results.result(THREAD, self._handle, queue, job, timeout))
 

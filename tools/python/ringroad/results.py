@@ -12,7 +12,7 @@ import typing
 from ringroad import helpers
 from ringroad.arguments import (TIMEOUT, Data, bytes_of, count_of, deadline_in, invalid, job_id_of,
                                 ms_until, name_of, text_of, write_of)
-from ringroad.errors import AGENT_NOT_FOUND, AGENT_TIMEOUT, agent_error
+from ringroad.errors import AGENT_NOT_FOUND, AGENT_TIMEOUT, Expired, NotFound, agent_error
 from ringroad.handles import Handle, check, message_at
 from ringroad.library import AgentMessage, load
 from ringroad.sources import FAILURE, Bounded, Done, Source
@@ -21,6 +21,7 @@ from ringroad.writes import StreamWrite
 
 KEY_WINDOW = 3600  # seconds, of map(); as long as a queue keeps results by default
 _FINAL_STATES = {5: "dead", 6: "done", 7: "cancelled"}  # of dist_agent_job_state_t
+_EXPIRED = 8  # likewise
 _DROPPED = "it has ended, but its result was dropped: up to 1 GiB of them waits for an hour"
 _SHORT_TIMEOUT = 3  # seconds; a watcher may need longer to report a job that has already ended
 _GATHERING = 0.05  # seconds for which payloads of an iterator wait for more, to share a write
@@ -59,12 +60,17 @@ async def result(waiter: Waiter, agent: Handle, queue: str, job: int,
     with contextlib.closing(agent.source("watcher", load().dist_agent_job_watcher)) as watcher:
         _watch(watcher, queue, job)
         found: Handle | None = await waiter.receive(agent, watcher, deadline)
-    if found is None and timeout is not None and timeout < _SHORT_TIMEOUT:
-        found = await _ask_once(waiter, agent, queue, job)
+        if found is None and timeout is not None and timeout < _SHORT_TIMEOUT:
+            try:
+                found = await _ask_once(waiter, agent, queue, job)
+            except NotFound:  # the watcher tells whether it has expired
+                found = await waiter.receive(agent, watcher, deadline_in(TIMEOUT))
     if found is None:
         raise agent_error(library, AGENT_TIMEOUT, f"job {job} of {queue} has not ended in time")
     with contextlib.closing(found), found as pointer:
         message, data = message_at(pointer)
+        if message.state == _EXPIRED:
+            raise Expired(text_of(data), AGENT_NOT_FOUND, reason="NOT_FOUND")
         if message.state not in _FINAL_STATES:
             raise agent_error(library, AGENT_NOT_FOUND, text_of(data))
         return JobResult(_FINAL_STATES[message.state], *_outcome(message, data))

@@ -54,7 +54,7 @@ class _Threads(Runner):
     def _handle(self, delivery: Delivery) -> None:
         self.running.add(delivery)
         try:
-            result = self._handler(delivery.request) if delivery.begin() else None
+            result = self._handler(delivery.request) if delivery.start() else None
         except BaseException as error:  # also sys.exit(), which would end only this thread
             delivery.fail(error)
         else:

@@ -104,7 +104,6 @@ class Source(Owned, typing.Generic[T]):
                     read: typing.Callable[[AgentMessage, bytes], T]) -> T | None:
         if (message := await waiter.receive(self._agent, self._source, deadline)) is None:
             return None
-        message.mark_seen()
         try:
             with message as pointer:
                 return read(*message_at(pointer))
@@ -141,8 +140,9 @@ class Entries(Source[Entry]):
         self.skipped = 0
         with handle as pointer:
             entry = self._read(*message_at(pointer))
-        self._last = handle
-        handle.mark_seen()
+            self._last = handle
+            if self._is_inbox:
+                load().dist_agent_start(pointer, 0)
         return entry
 
     def _read(self, message: AgentMessage, data: bytes) -> Entry:

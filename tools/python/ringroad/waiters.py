@@ -29,7 +29,7 @@ def _ignore(_: object) -> None:
 
 
 def receive(agent: Handle, source: Handle, deadline: float) -> Received | None:
-    """Blocks until the source's next message. None at the deadline."""
+    """Blocks until the source's next message, and does not start it. None at the deadline."""
     if (unread := source.unread) and not source.is_closed:
         source.unread = None
         return unread
@@ -39,8 +39,9 @@ def receive(agent: Handle, source: Handle, deadline: float) -> Received | None:
     def wait(pointer: ctypes.c_void_p) -> int:
         while True:
             with source as open_source:
-                code: int = library.dist_agent_next(
-                    open_source, ms_until(min(deadline, time.monotonic() + longest)), pointer)
+                code: int = library.dist_agent_take(
+                    open_source, ms_until(min(deadline, time.monotonic() + longest)), pointer, 1,
+                    ctypes.c_size_t())
             if code != AGENT_TIMEOUT:
                 return code
             if time.monotonic() >= deadline:

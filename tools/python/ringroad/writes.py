@@ -36,7 +36,6 @@ async def _await_receipt(waiter: Waiter, agent: Handle, source: Handle) -> _Rece
     with contextlib.closing(source):
         receipt = await waiter.receive(agent, source, math.inf)
         assert receipt
-        receipt.mark_seen()
         with contextlib.closing(receipt), receipt as pointer:
             message, why = message_at(pointer)
             code = message.error

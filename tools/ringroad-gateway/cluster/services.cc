@@ -2,8 +2,6 @@
 
 #include <charconv>
 
-#include "consensus/agent/worker.h"
-#include "dataplane/client/agent/checks.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
@@ -20,6 +18,8 @@ constexpr std::size_t kAskedBytesMax = 256 << 20;
 constexpr std::size_t kServedMax = 256;
 // A client does not tell its request's timeout. This one equals a job's default run time.
 constexpr Nanos kCallTimeout = seconds(3600);
+// For an agent's call without a timeout.
+constexpr std::uint64_t kCallRunMsMax = 24 * 3'600'000;
 // A client may send a request and leave. As with nats-server, its work should still be done.
 constexpr Nanos kAbandonedCallTimeout = seconds(60);
 
@@ -45,12 +45,20 @@ HeldRequests::Serial serial_of(std::string_view reply) {
   return serial;
 }
 
-// Unlike after dist_agent_revoked(), a late result of a job still counts.
-bool is_lost(const Arrival& request) {
-  return agent::with_agent(agent::agent_of(request.get()), [&](agent::Agent& self) {
-           return agent::has_lost(self, agent::own(request.get())) ? DIST_AGENT_LOST
-                                                                   : DIST_AGENT_OK;
-         }) != DIST_AGENT_OK;
+// Null if there is no memory for it.
+Source revocations_of(dist_agent_t* agent, Bell& bell) {
+  dist_agent_source_t* watcher = nullptr;
+  (void)dist_agent_watch_revocations(agent, &watcher);
+  Source source(watcher);
+  bell.attach(source);
+  return source;
+}
+
+Arrival take_request(const Source& service) {
+  const dist_agent_message_t* request = nullptr;
+  std::size_t count = 0;
+  (void)dist_agent_take(service.get(), 0, &request, 1, &count);
+  return Arrival(request);
 }
 
 }  // namespace
@@ -63,13 +71,17 @@ Services::Services(dist_agent_t* agent, Mailbox& loop)
       calls_by_name_(kCallsMax),
       asked_count_(kAskedMax),
       asked_bytes_(kAskedBytesMax),
+      revocations_(revocations_of(agent, mailbox_.bell())),
       thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
 void Services::run(const std::stop_token& stop) {
   const std::stop_callback wake(stop, [this] { mailbox_.bell().ring(); });
   for (Nanos tick_at; !stop.stop_requested();) {
-    mailbox_.bell().wait(loop_.is_full() ? 1 : 1000);
+    // The loop does not wake this thread to say who got a request, but a job's timeout starts then.
+    mailbox_.bell().wait(loop_.is_full() || std::exchange(has_new_job_, false) ? 1 : 1000);
     for (const Letter& letter : mailbox_.take()) on_letter(letter);
+    while (const Arrival revoked = next_of(revocations_))
+      held_.on_revoked(revoked->request, monotonic_now());
     for (const auto& [name, served] : sources_) take_requests(name, served.source);
     std::erase_if(calls_, [this](Call& call) {
       if (gone_.contains(call.client)) call.timeout = kAbandonedCallTimeout;
@@ -100,6 +112,7 @@ void Services::on_letter(const Letter& letter) {
     begin_call(letter.message.view(), letter.client);
   } else if (letter.kind == Letter::Kind::kHanded) {
     held_.on_handed(serial_of(subject), letter.client);
+    start({serial_of(subject)});
   } else if (letter.kind == Letter::Kind::kGone) {
     on_disconnect(letter.client);
   } else {
@@ -108,8 +121,7 @@ void Services::on_letter(const Letter& letter) {
 }
 
 void Services::tick(Nanos now) {
-  const auto is_revoked = [this](Serial serial) { return is_lost(asked_.at(serial).request); };
-  for (const Serial serial : held_.poll_expired(now, is_revoked)) {
+  for (const Serial serial : held_.poll_expired(now)) {
     dist_agent_fail(asked_.at(serial).request.get(), "the NATS client did not reply in time");
     asked_.erase(serial);
   }
@@ -130,13 +142,15 @@ void Services::serve(const std::string& name, std::uint64_t client) {
 
 void Services::take_requests(const std::string& name, const Source& source) {
   while (!loop_.is_full()) {
-    Arrival request = next_of(source);
+    Arrival request = take_request(source);
     if (request == nullptr) return;
     if (!asked_count_.has_space_for(name) || !asked_bytes_.has_space_for(name)) {
       dist_agent_fail(request.get(), "too many requests wait for the gateway's clients");
       continue;
     }
-    const Serial serial = held_.add(request->kind == DIST_AGENT_JOB, monotonic_now());
+    const Serial serial = request->request;
+    held_.add(serial, request->kind == DIST_AGENT_JOB, monotonic_now());
+    has_new_job_ |= request->kind == DIST_AGENT_JOB;
     std::string reply =
         cat(kAnswerPrefix, serial, "-", absl::Hex(random_seed()), absl::Hex(random_seed()));
     loop_.put({.kind = Letter::Kind::kCall,
@@ -153,7 +167,7 @@ void Services::take_requests(const std::string& name, const Source& source) {
 void Services::answer(const Message& reply, std::uint64_t client) {
   const Serial serial = serial_of(reply.subject);
   const auto asked = asked_.find(serial);
-  if (asked == asked_.end()) return restart(held_.on_late_reply(serial, client, monotonic_now()));
+  if (asked == asked_.end()) return start(held_.on_late_reply(serial, client, monotonic_now()));
   if (asked->second.reply != reply.subject) return;
   const dist_agent_message_t* const request = asked->second.request.get();
   if (reply.headers == kNoResponders) {
@@ -164,19 +178,17 @@ void Services::answer(const Message& reply, std::uint64_t client) {
     dist_agent_finish(request, reply.data.data(), reply.data.size());
   }
   asked_.erase(asked);
-  restart(held_.on_reply(serial, monotonic_now()));
+  start(held_.on_reply(serial, monotonic_now()));
 }
 
-// dist_agent_extend() would not do: with the default patience, a job's hour must begin anew too.
-void Services::restart(const std::vector<Serial>& jobs) {
-  if (jobs.empty()) return;
-  (void)agent::with_agent(agent::agent_of(agent_), [&](agent::Agent&) {
-    for (const Serial serial : jobs) {
-      const agent::Message& job = agent::own(asked_.at(serial).request.get());
-      static_cast<agent::Worker&>(*job.source).restart(job);
-    }
-    return DIST_AGENT_OK;
-  });
+// One that is revoked does not start, and stays for its grace time.
+void Services::start(const std::vector<Serial>& requests) {
+  for (const Serial serial : requests) {
+    const auto asked = asked_.find(serial);
+    if (asked == asked_.end()) continue;
+    const dist_agent_message_t* const request = asked->second.request.get();
+    (void)dist_agent_start(request, request->kind == DIST_AGENT_CALL ? kCallRunMsMax : 0);
+  }
 }
 
 // The client may have begun any of its jobs, so each uses an attempt, as after a worker's crash.

@@ -56,7 +56,7 @@ class Services {
   void serve(const std::string& name, std::uint64_t client);
   void take_requests(const std::string& name, const Source& source);
   void answer(const Message& reply, std::uint64_t client);
-  void restart(const std::vector<Serial>& jobs);
+  void start(const std::vector<Serial>& requests);
   void on_disconnect(std::uint64_t client);
   void begin_call(const Message& request, std::uint64_t client);
   bool has_ended(Call& call);
@@ -74,6 +74,8 @@ class Services {
   std::map<Serial, Asked> asked_;
   std::vector<Call> calls_;
   std::set<std::uint64_t> gone_;  // clients that have disconnected in this pass
+  bool has_new_job_ = false;      // since the last wait
+  const Source revocations_;
   std::jthread thread_;
 };
 

@@ -2,9 +2,13 @@
 
 namespace ringroad::gateway {
 
-HeldRequests::Serial HeldRequests::add(bool is_job, Nanos now) {
-  requests_[++last_] = {.is_job = is_job, .since = now};
-  return last_;
+void HeldRequests::add(Serial serial, bool is_job, Nanos now) {
+  requests_[last_ = serial] = {.is_job = is_job, .since = now};
+}
+
+void HeldRequests::on_revoked(Serial serial, Nanos now) {
+  const auto request = requests_.find(serial);
+  if (request != requests_.end() && in_grace_.insert(serial).second) request->second.since = now;
 }
 
 void HeldRequests::on_handed(Serial serial, std::uint64_t client) {
@@ -45,6 +49,7 @@ std::vector<HeldRequests::Serial> HeldRequests::on_disconnect(std::uint64_t clie
       std::erase(clients, client);
       if (!clients.empty()) continue;
       requests_.erase(serial);
+      in_grace_.erase(serial);
       orphans.push_back(serial);
     }
   }
@@ -52,16 +57,11 @@ std::vector<HeldRequests::Serial> HeldRequests::on_disconnect(std::uint64_t clie
   return orphans;
 }
 
-std::vector<HeldRequests::Serial> HeldRequests::poll_expired(
-    Nanos now, const std::function<bool(Serial)>& is_revoked) {
+std::vector<HeldRequests::Serial> HeldRequests::poll_expired(Nanos now) {
   std::vector<Serial> expired;
-  for (auto& [serial, request] : requests_) {
-    if (!request.is_revoked && is_revoked(serial)) {
-      request.is_revoked = true;
-      request.since = now;
-    }
-    const Nanos grace = request.is_job ? kGrace : Nanos{};
-    if (now - request.since >= (request.is_revoked ? grace : kHoldMax)) expired.push_back(serial);
+  for (const Serial serial : in_grace_) {
+    const Request& request = requests_.at(serial);
+    if (!request.is_job || now - request.since >= kGrace) expired.push_back(serial);
   }
   for (const Serial serial : expired) forget(serial);
   return expired;
@@ -73,7 +73,7 @@ void HeldRequests::restart_after(Serial serial, const Holder& holder, Nanos now,
     Request& job = requests_.at(*later);
     if (now - job.since < kRestartPause) continue;
     job.since = now;
-    if (!job.is_revoked) jobs.push_back(*later);
+    jobs.push_back(*later);
   }
 }
 
@@ -84,6 +84,7 @@ void HeldRequests::forget(Serial serial) {
     (request.is_job ? holder.jobs : holder.calls).erase(serial);
   }
   requests_.erase(serial);
+  in_grace_.erase(serial);
 }
 
 }  // namespace ringroad::gateway

@@ -67,7 +67,8 @@ class Results {
   }
 
   void print(const Message& result) {
-    if (is_watching_ && result.state() == DIST_AGENT_JOB_UNKNOWN) {
+    if (is_watching_ &&
+        (result.state() == DIST_AGENT_JOB_UNKNOWN || result.state() == DIST_AGENT_JOB_EXPIRED)) {
       throw Error(DIST_AGENT_NOT_FOUND,
                   cat("job ", result.id(),
                       " has ended, but its result is no longer kept; fix: use another key, or "

@@ -37,14 +37,17 @@ class SequentialWorker {
   void pause(int time) {
     for (const int end = now_ + time; now_ < end;) {
       while (deadlines_.size() < kWindow) {
-        backlog_.push_back(held_.add(true, seconds(now_)));
+        backlog_.push_back(++last_);
+        held_.add(last_, true, seconds(now_));
         held_.on_handed(backlog_.back(), kClient);
         deadlines_[backlog_.back()] = now_ + patience_;
       }
       backlog_max = std::max(backlog_max, backlog_.size());
-      const Serials expired =
-          held_.poll_expired(seconds(++now_), [this](Serial one) { return is_revoked(one); });
-      for (const Serial one : expired) deadlines_.erase(one);
+      ++now_;
+      for (const auto& [one, deadline] : deadlines_) {
+        if (is_revoked(one)) held_.on_revoked(one, seconds(now_));
+      }
+      for (const Serial one : held_.poll_expired(seconds(now_))) deadlines_.erase(one);
     }
   }
 
@@ -56,6 +59,7 @@ class SequentialWorker {
 
   const int patience_;
   int now_ = 0;
+  Serial last_ = 0;
   HeldRequests held_;
   std::map<Serial, int> deadlines_;  // of the jobs in the window
   std::deque<Serial> backlog_;
@@ -98,12 +102,14 @@ TEST(HeldRequests, ExpiredJobsAreNotReplacedWhileTheWorkerStillRepliesToThem) {
 TEST(HeldRequests, ASilentClientLosesACallWhenItIsRevokedAndAJobAMinuteLater) {
   for (const int revoked_at : {1, 59, 61, 3600, 86'000}) {
     HeldRequests held;
-    const Serial call = held.add(false, Nanos{}), job = held.add(true, Nanos{});
-    for (const Serial serial : {call, job}) held.on_handed(serial, kClient);
-    const auto expired_at = [&](int now) {
-      return held.poll_expired(seconds(now), [&](Serial) { return now >= revoked_at; });
-    };
-    EXPECT_EQ(expired_at(revoked_at - 1), Serials{});
+    const Serial call = 1, job = 2;
+    for (const Serial serial : {call, job}) {
+      held.add(serial, serial == job, Nanos{});
+      held.on_handed(serial, kClient);
+    }
+    const auto expired_at = [&](int now) { return held.poll_expired(seconds(now)); };
+    EXPECT_EQ(expired_at(revoked_at), Serials{});
+    for (const Serial serial : {call, job}) held.on_revoked(serial, seconds(revoked_at));
     EXPECT_EQ(expired_at(revoked_at), Serials{call});
     EXPECT_EQ(expired_at(revoked_at + 59), Serials{});
     EXPECT_EQ(expired_at(revoked_at + 60), Serials{job});
@@ -111,18 +117,11 @@ TEST(HeldRequests, ASilentClientLosesACallWhenItIsRevokedAndAJobAMinuteLater) {
   }
 }
 
-TEST(HeldRequests, ARequestThatIsNeverRevokedIsHeldForADay) {
-  HeldRequests held;
-  const Serials all = {held.add(false, Nanos{}), held.add(true, Nanos{})};
-  const auto never = [](Serial) { return false; };
-  EXPECT_EQ(held.poll_expired(seconds(86'399), never), Serials{});
-  EXPECT_EQ(held.poll_expired(seconds(86'400), never), all);
-}
-
 TEST(HeldRequests, AReplyRestartsOnlyTheLaterJobsOfTheSameClient) {
   HeldRequests held;
   for (Serial serial = 1; serial <= 6; ++serial) {
-    held.on_handed(held.add(serial != 4, Nanos{}), serial == 5 ? kOther : kClient);
+    held.add(serial, serial != 4, Nanos{});
+    held.on_handed(serial, serial == 5 ? kOther : kClient);
   }
   EXPECT_EQ(held.on_reply(2, seconds(1)), (Serials{3, 6}));
   EXPECT_EQ(held.on_reply(3, seconds(1) + milliseconds(1)), Serials{});  // a quick one
@@ -134,12 +133,16 @@ TEST(HeldRequests, AReplyRestartsOnlyTheLaterJobsOfTheSameClient) {
 
 TEST(HeldRequests, ARequestGoesBackWhenTheLastClientThatHasItDisconnects) {
   HeldRequests held;
-  for (const bool is_job : {false, true, true}) held.on_handed(held.add(is_job, Nanos{}), kClient);
+  for (Serial serial = 1; serial <= 3; ++serial) {
+    held.add(serial, serial != 1, Nanos{});
+    held.on_handed(serial, kClient);
+    held.on_revoked(serial, Nanos{});
+  }
   held.on_handed(2, kClient);  // it is in two queue groups
   held.on_handed(3, kOther);
   EXPECT_EQ(held.on_disconnect(kClient), (Serials{1, 2}));
   EXPECT_EQ(held.on_disconnect(kOther), Serials{3});
-  EXPECT_EQ(held.poll_expired(seconds(1'000'000), [](Serial) { return true; }), Serials{});
+  EXPECT_EQ(held.poll_expired(seconds(1'000'000)), Serials{});
 }
 
 }  // namespace
