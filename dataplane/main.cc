@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <functional>
 #include <iostream>
+#include <optional>
 #include <thread>
 
 #include "absl/strings/str_cat.h"
@@ -112,6 +113,12 @@ void serve_signals(const sigset_t& signals, const NodeConfig& config, Runtime& r
   runtime.stop();
 }
 
+// Without consensus, nothing grows toward the budget.
+std::optional<std::uint64_t> heap_budget(const MemoryPlan& memory) {
+  if (memory.consensus == 0) return std::nullopt;
+  return memory.budgeted_bytes() - memory.buffer_bytes() - memory.base;
+}
+
 int run(const NodeConfig& config) {
   const sigset_t signals = block_stop_signals({SIGUSR1});  // which prints the counters
   signal(SIGPIPE, SIG_IGN);
@@ -123,11 +130,7 @@ int run(const NodeConfig& config) {
   restart_without_hugepages(runtime.status());
   if (!runtime.ok()) return fail(kFailed, runtime.status());
   const RuntimePlan& plan = (*runtime)->plan();
-  std::jthread heap_guard;
-  if (plan.memory.consensus > 0) {
-    heap_guard = guard_heap(
-        plan.memory.budgeted_bytes() - plan.memory.buffer_bytes() - plan.memory.base, plan.allowed);
-  }
+  const std::jthread heap_guard = guard_heap(heap_budget(plan.memory), plan.allowed);
   auto started = consensus::ConsensusThreads::start(
       config, **runtime, [&](const char* step, std::uint64_t done, std::uint64_t total) {
         manager.extend_start(absl::StrCat(step, ": ", done, " of ", total), monotonic_now());

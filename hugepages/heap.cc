@@ -3,6 +3,7 @@
 // The heap holds the replicated state: tens of MiB that are written, freed and written again. With
 // 4 KiB pages, most accesses would first walk the page tables. So jemalloc asks for huge pages. It
 // keeps a free page for a minute, since the kernel clears each page that it gives out again.
+// heap_policy.h decides when to return pages earlier.
 //
 // All threads share one arena, since each arena takes two huge pages at once. Only consensus
 // allocates often, and each thread has its own cache.

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """More programs than a node has places for, and clients that say nothing. Operators are served, and
-who is refused learns why."""
+who is refused learns why. The memory of programs is returned when they leave."""
 from __future__ import annotations
 
 import contextlib
+import operator
 import os
 import re
 import resource
@@ -22,11 +23,18 @@ from session import Session, http
 
 PLACES = 64  # of /limits/applications_max
 BYTES_EACH_MAX = 4 << 20  # of a program that sends next to nothing
+BYTES_LEFT_MAX = 16 << 20  # after all programs have left; they take several times as much
 OFFER = """from ringroad import services
 services.start(1)
 with services.registered("printing", "office"):
     print("offered")
 """
+
+
+def start_crowd(scene: harness.Scene, node: int, count: int) -> Program:
+    crowd = scene.start("crowd", sys.executable, os.path.join(HERE, "crowd.py"), node, count)
+    crowd.wait_for("attached")
+    return crowd
 
 
 class Users:
@@ -41,10 +49,7 @@ class Users:
             LD_LIBRARY_PATH=os.path.join(session.build, "dataplane/client"))
 
     def crowd(self, count: int) -> Program:
-        crowd = self.session.scene.start("crowd", sys.executable, os.path.join(HERE, "crowd.py"), 1,
-                                         count)  # fmt: skip
-        crowd.wait_for("attached")
-        return crowd
+        return start_crowd(self.session.scene, 1, count)
 
     def memory(self) -> int:
         """Of the node's dataplane, in bytes."""
@@ -91,6 +96,24 @@ def test_operators_are_served_on_a_full_node(scene: harness.Scene) -> None:
         assert stat.S_IMODE(os.stat(scene.path("node-1-services")).st_mode) == 0o600
 
         crowd.kill(signal.SIGKILL)
+
+
+def test_members_and_other_nodes_return_the_memory_of_programs(scene: harness.Scene) -> None:
+    scene.offer_python_client()
+    scene.fabric(2)
+    nodes = scene.dataplanes([scene.config(1, [], **scene.make_log(1, [1])), scene.config(2, [])])
+
+    def memory() -> list[int]:
+        return [node.process.status("RssAnon") << 10 for node in nodes]
+
+    limits = [before + BYTES_LEFT_MAX for before in memory()]
+    crowds = [start_crowd(scene, node, PLACES) for node in (1, 2)]
+    assert all(map(operator.gt, memory(), limits)), (memory(), limits)
+    for crowd in crowds:
+        crowd.kill(signal.SIGKILL)
+    wait(lambda: all(map(operator.le, memory(), limits)), 30, "the memory to be returned")
+    # Otherwise the kernel would fill the holes again within minutes.
+    assert [node.process.status("THP_enabled") for node in nodes] == [0, 0]
 
 
 def test_silent_clients_keep_nobody_out(scene: harness.Scene) -> None:
