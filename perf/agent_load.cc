@@ -1,8 +1,9 @@
 // Loads a cluster through dist_agent.h: events into a kept topic, their replay, jobs, calls,
-// or live events. Prints {"value": entries a second}, or for calls the median round trip
-// in ns. "fill" prepares a replay, and prints how many entries it has published.
+// or live events. Prints {"value": entries a second}, or for "call" and "job" the median round
+// trip in ns. "fill" prepares a replay, and prints how many entries it has published.
 #include <array>
 #include <cstdio>
+#include <deque>
 #include <memory>
 #include <span>
 #include <thread>
@@ -10,6 +11,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/client/dist_agent.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/spare_descriptor.h"
 #include "perf/program.h"
 
 namespace ringroad::perf {
@@ -20,7 +22,8 @@ using Agent = std::unique_ptr<dist_agent_t, decltype(&dist_agent_close)>;
 using Source = std::unique_ptr<dist_agent_source_t, decltype(&dist_agent_source_close)>;
 
 struct Load {
-  std::string what, node, other;
+  std::string what, node;
+  std::vector<std::string> others;
   std::size_t size = 256, window = 768, count = 50'000;
   double seconds = 1;
 };
@@ -45,9 +48,10 @@ Source serve(const Agent& agent, std::size_t window) {
 }
 
 // False: the agent was interrupted.
-bool take_one(const Source& source, std::size_t size, std::size_t reply_bytes = 0) {
+bool take_one(const Source& source, std::size_t size, std::size_t reply_bytes = 0,
+              std::int64_t timeout_ms = kTimeoutMs) {
   const dist_agent_message_t* message = nullptr;
-  const dist_agent_error_t error = dist_agent_next(source.get(), kTimeoutMs, &message);
+  const dist_agent_error_t error = dist_agent_next(source.get(), timeout_ms, &message);
   if (error == DIST_AGENT_INTERRUPTED) return false;
   must(error);
   if (message->size != size || message->missed != 0) std::exit(fail("an entry is wrong or lost"));
@@ -147,22 +151,66 @@ double jobs(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
   return static_cast<double>(count) / seconds_since(begin);
 }
 
-double calls(const Load& load, const dist_agent_bytes_t& data) {
-  const Agent caller = open_agent(load.node), callee = open_agent(load.other);
-  const Source source = serve(callee, 1);
-  const std::jthread serving([&] {
-    while (take_one(source, data.size, data.size)) continue;
-  });
+// An agent whose thread replies to each call or job with its data.
+class Echo {
+ public:
+  Echo(const std::string& config, std::size_t size)
+      : agent_(open_agent(config)), source_(serve(agent_, 1)), thread_([this, size] {
+          while (take_one(source_, size, size, kForever)) continue;
+        }) {}
+  ~Echo() { dist_agent_interrupt(agent_.get()); }
+
+ private:
+  static constexpr std::int64_t kForever = -1;
+
+  const Agent agent_;
+  const Source source_;
+  const std::jthread thread_;
+};
+
+// `exchange` sends one request, and returns its reply.
+double median_round_trip(double seconds, const auto& exchange) {
   std::vector<double> trips;
-  run_for(load.seconds, [&] {
+  run_for(seconds, [&] {
     const Nanos begin = monotonic_now();
-    const dist_agent_message_t* reply = nullptr;
-    must(dist_agent_call(caller.get(), "load", data.data, data.size, kTimeoutMs, &reply));
-    dist_agent_release(reply);
+    dist_agent_release(exchange());
     trips.push_back(static_cast<double>((monotonic_now() - begin).count));
   });
-  dist_agent_interrupt(callee.get());
   return quantile(trips, 0.5);
+}
+
+double calls(const Load& load, const dist_agent_bytes_t& data) {
+  const Agent caller = open_agent(load.node);
+  const Echo callee(load.others.front(), data.size);
+  return median_round_trip(load.seconds, [&] {
+    const dist_agent_message_t* reply = nullptr;
+    must(dist_agent_call(caller.get(), "load", data.data, data.size, kTimeoutMs, &reply));
+    return reply;
+  });
+}
+
+// One job at a time, from its submit to its result. The workers are spread over `others`.
+double job(const Load& load, const dist_agent_bytes_t& data) {
+  raise_file_limit();
+  const Agent agent = open_agent(load.node);
+  must(dist_agent_declare(agent.get(), DIST_AGENT_QUEUE, "load", nullptr, kTimeoutMs));
+  std::deque<Echo> workers;
+  for (std::size_t i = 0; i < load.count; ++i) {
+    workers.emplace_back(load.others[i % load.others.size()], data.size);
+  }
+  dist_agent_source_t* source = nullptr;
+  must(dist_agent_results(agent.get(), kTimeoutMs, &source));
+  const Source results{source, dist_agent_source_close};
+  const auto exchange = [&] {
+    const dist_agent_message_t* result = nullptr;
+    must(dist_agent_submit(agent.get(), "load", &data, 1, source, kTimeoutMs, nullptr));
+    must(dist_agent_next(source, kTimeoutMs, &result));
+    if (result->kind != DIST_AGENT_REPLY) std::exit(fail("a job has failed"));
+    return result;
+  };
+  // Not counted: the workers are still sending their first requests.
+  median_round_trip(load.seconds / 3, exchange);
+  return median_round_trip(load.seconds, exchange);
 }
 
 }  // namespace
@@ -174,16 +222,17 @@ int main(int argc, char** argv) {
   ringroad::args::App app{"Loads a cluster through dist_agent.h."};
   app.add_option("what", load.what)
       ->required()
-      ->check(
-          ringroad::args::one_of({"publish", "fill", "replay", "jobs", "call", "live", "hear"}));
+      ->check(ringroad::args::one_of(
+          {"publish", "fill", "replay", "jobs", "job", "call", "live", "hear"}));
   app.add_option("--node", load.node, "its configuration")->required();
-  app.add_option("--other", load.other, "that of the node that is called");
+  app.add_option("--other", load.others, "those of the nodes of the callee or the workers");
   app.add_option("--size", load.size, "bytes of an entry");
   app.add_option("--window", load.window, "entries at once")
       ->check(ringroad::args::range(1, 65536));
-  app.add_option("--count", load.count, "entries of fill, replay and jobs");
+  app.add_option("--count", load.count, "entries of fill, replay and jobs; workers of job");
   app.add_option("--seconds", load.seconds, "of the others");
   if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
+  if (load.others.empty()) load.others = {load.node};
   // Random bytes, so that the log cannot compress them.
   std::vector<std::uint64_t> words(load.size * load.window / 8 + 1);
   ringroad::Prng prng(1);
@@ -193,6 +242,7 @@ int main(int argc, char** argv) {
     batch.push_back({reinterpret_cast<const char*>(words.data()) + i * load.size, load.size});
   }
   print_result({{"value", load.what == "call"     ? calls(load, batch.front())
+                          : load.what == "job"    ? job(load, batch.front())
                           : load.what == "live"   ? live(load, batch)
                           : load.what == "hear"   ? hear(load)
                           : load.what == "replay" ? replay(load)

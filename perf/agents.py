@@ -16,6 +16,7 @@ from local_cluster.programs import DATAPLANE, FABRIC, LOG_TOOL
 
 NODES = (1, 2, 3)
 WINDOW, COUNT = 768, 76_800
+IDLE_WORKERS = 500
 Sample = typing.Callable[[Context], float]
 
 
@@ -68,6 +69,28 @@ def call(context: Context) -> float:
         return measure.pick(measure.run(
             context, "agent_load", "call", "--node", configs[0], "--other", configs[1], "--size",
             64, "--seconds", context.seconds, cpu=context.cpus[1]), "value")
+
+
+def job_with_idle_workers(context: Context) -> float:
+    """Also measures job_with_one_worker(), in the same cluster and so with the same leader."""
+    with node_pair.open_cluster(context, LOG_TOOL, FABRIC, DATAPLANE) as nodes:
+        configs = [nodes.config(node, NODES, limits={"applications_max": 256},
+                                **nodes.make_log(node, NODES)) for node in NODES]
+        node_pair.start_apart(nodes, configs)
+
+        def latency(workers: int, at: list[str], seconds: float) -> float:
+            return measure.pick(measure.run(
+                context, "agent_load", "job", "--node", configs[0], "--other", *at, "--count",
+                workers, "--size", 64, "--seconds", seconds, timeout=300), "value")
+        context.memory["one worker"] = statistics.median(
+            latency(1, [config], context.seconds) for config in configs)
+        return latency(IDLE_WORKERS, configs, max(3.0, context.seconds))
+
+
+def job_with_one_worker(context: Context) -> float:
+    if "one worker" not in context.memory:
+        raise NotMeasured("the cluster has run no job")
+    return float(context.memory["one worker"])
 
 
 def live(at_once: int) -> Sample:

@@ -407,6 +407,12 @@ FIGURES = [
         baseline=jetstream.load(jetstream.nats_servers, "jobs", 1024), baseline_name=NATS,
         medium=KEPT, limit="two CPUs for all of them", to_reach=4,
         note="submitted, taken and acknowledged"),
+    Figure(
+        name="agent.jobs.idle_workers", unit="ns", higher_is_better=False, rounds_max=3,
+        ours=agents.job_with_idle_workers, baseline=agents.job_with_one_worker,
+        baseline_name="the same with one worker", medium=KEPT, limit="one worker: {baseline}",
+        to_reach=0.667, note=f"p50 from a submit to its result, with {agents.IDLE_WORKERS} idle "
+                             "workers; the goal is 1.5 times at most"),
     *(Figure(
         name=name, unit="ops/s", rounds_max=3,
         ours=jetstream.load(jetstream.gateways, what, 256, window),
