@@ -1,5 +1,5 @@
 """An agent on each node. All of them publish, follow, submit, work, write letters, call and lead.
-They also share live events and large ones, let jobs die, and watch who is there.
+They also share live events and large ones, end jobs in every way, and watch who is there.
 
 usage: agent_load.py ROUND FILE LOAD NODE...
 
@@ -23,10 +23,11 @@ import typing
 import agent_record
 import ringroad
 from agent_record import Mark
+from job_ends import JobEnds
 from thread_failures import end_at_failures
 
 TOPIC, QUEUE, LEADER = "soak.news", "soak.jobs", "soak.leader"
-LIVE, LARGE, DOOMED = "soak.live", "soak.large", "soak.doomed"
+LIVE, LARGE, ENDS = "soak.live", "soak.large", "soak.ends"
 LARGE_BYTES = 150_000  # three pieces
 PATIENCE = 90  # seconds, while no node has a fault
 # What a fault may cause. Such a write may be done or not.
@@ -54,7 +55,8 @@ class Run:
         self.letters = {me.name: agent_record.Queue() for me in self.agents}
         self.calls, self.leaders = agent_record.Calls(), agent_record.Leaders()
         self.live = agent_record.Live({me.name: [] for me in self.agents})
-        self.large, self.doomed = agent_record.DroppingTopic(), agent_record.Queue()
+        self.large = agent_record.DroppingTopic()
+        self.job_ends = JobEnds(f"{ENDS}.{number}", self.agents, PATIENCE)
         self.present: dict[str, set[str]] = {}  # by who watches
         self.results: list[Mark] = []
         self.damaged: list[bytes] = []
@@ -66,8 +68,6 @@ class Run:
         me.declare("topic", TOPIC, keep="2 MiB", when_full="wait", timeout=PATIENCE)
         me.declare("queue", QUEUE, attempts=1000, patience=5, results=30, timeout=PATIENCE)
         me.declare("topic", LARGE, keep="8 MiB, 30 s", copies=3, timeout=PATIENCE)
-        me.declare("queue", DOOMED, attempts=2, patience=5, results=30, timeout=PATIENCE)
-        me.declare("dead letters", DOOMED, keep="2 min", timeout=PATIENCE)
         self.first = me.streams("topic", PATIENCE)[TOPIC].last + 1
 
     def begin(self, load: float) -> None:
@@ -81,15 +81,14 @@ class Run:
             self.watch(me)
         # Each run has other nodes for what only one agent does.
         one, other = (self.agents[(self.number + i) % len(self.agents)] for i in (0, 1))
-        other.serve(DOOMED, timeout=PATIENCE)(self.refuse)
-        self.read(one.dead_letters(DOOMED, since="now", timeout=PATIENCE),
-                  lambda job: self.doomed.done.add(mark_of(job.data)))
+        self.read(one.dead_letters(self.job_ends.queue, timeout=PATIENCE),
+                  self.job_ends.take_dead_letter)
         self.read(other.follow(LARGE, timeout=PATIENCE), self.take_large)
-        self.writers += [repeat(step, one, self.ends_writing, load)
-                         for step in (self.publish_large, self.doom)]
+        self.writers.append(repeat(self.publish_large, one, self.ends_writing, load))
         for me in self.agents:
             self.writers += [repeat(step, me, self.ends_writing, load) for step in (
-                self.publish, self.shout, self.submit, self.map, self.send, self.call, self.lead)]
+                self.publish, self.shout, self.submit, self.map, self.job_ends.submit_one,
+                self.send, self.call, self.lead)]
 
     def marks(self, me: ringroad.Agent, count: int) -> list[Mark]:
         return [(f"{me.name}/{self.number}", next(self.numbers)) for _ in range(count)]
@@ -109,11 +108,6 @@ class Run:
     def publish_large(self, me: ringroad.Agent) -> None:
         data = random.randbytes(LARGE_BYTES)
         self.large.kept[me.publish(LARGE, data)] = hash(data)
-
-    def doom(self, me: ringroad.Agent) -> None:
-        self.doomed.tried.update(marks := self.marks(me, 1))
-        me.submit(DOOMED, *map(text_of, marks))
-        self.doomed.kept.update(marks)
 
     def submit(self, me: ringroad.Agent) -> None:
         self.jobs.tried.update(marks := self.marks(me, random.randint(1, 3)))
@@ -173,10 +167,6 @@ class Run:
         self.jobs.done.add(mark)
         return job.data[::-1]
 
-    def refuse(self, job: ringroad.Request) -> None:
-        self.doomed.given.append((self.mark_in(job), job.attempt))
-        raise ringroad.Failed("never")
-
     def read(self, source: typing.Any, take: typing.Callable[[typing.Any], None]) -> None:
         """All that the source gives, until the end of the run."""
         def step(_: ringroad.Agent) -> None:
@@ -224,7 +214,7 @@ class Run:
         return [what for what, is_so in {
             "a named follower is missing": topics[TOPIC].followers != len(self.agents),
             "events, jobs or letters still wait": any(s.waiting or s.in_work for s in streams),
-            "dead letters are missing": not self.doomed.kept <= self.doomed.done,
+            "dead letters are missing": not self.job_ends.has_followed_all(),
             "the last large event has not come": not self.large.has_read_last(),
             f"presence is {self.present}": any(
                 seen != set(self.present) for seen in self.present.values())}.items() if is_so]
@@ -265,12 +255,13 @@ class Run:
         while (outstanding := self.outstanding()) and time.monotonic() < deadline:
             time.sleep(0.1)
         found += outstanding
+        self.job_ends.read_ends()
         self.ends_reading.set()
         for reader in self.readers:
             reader.join()
         first_kept = self.read_all_again()
         found += [*self.topic.faults(self.first), *self.jobs.faults(), *self.calls.faults(),
-                  *self.live.faults(), *self.large.faults(), *self.doomed.faults(),
+                  *self.live.faults(), *self.large.faults(), *self.job_ends.record.faults(),
                   *self.leaders.faults(), *(f"{data!r} is damaged" for data in self.damaged),
                   *(f"{mark} has two results" for mark in agent_record.repeated(self.results))]
         for letters in self.letters.values():
@@ -281,7 +272,9 @@ class Run:
     def counts(self) -> dict[str, int]:
         return {"events": sum(at >= self.first for at in self.topic.kept),
                 "live_events": sum(map(len, self.live.heard.values())),
-                "large_events": len(self.large.read), "dead_letters": len(self.doomed.kept),
+                "large_events": len(self.large.read),
+                "dead_letters": self.job_ends.record.count("dead"),
+                "cancelled_jobs": self.job_ends.record.count("cancelled"),
                 "jobs": len(self.jobs.kept), "results": len(self.results),
                 "letters": sum(len(letters.kept) for letters in self.letters.values()),
                 "calls": len(self.calls.answered), "terms": len(self.leaders.terms)}
@@ -313,6 +306,7 @@ def main() -> None:
     if found := run.finish():
         print(*found[:40], sep="\n", file=sys.stderr, flush=True)
         os._exit(1)  # a writer may hang
+    run.job_ends.remove()
     file.write_text(json.dumps(run.topic.kept), "utf-8")
     print(json.dumps(run.counts()))
     for me in run.agents:

@@ -9,6 +9,7 @@ import typing
 
 Mark = tuple[str, int]  # the writer, and its number
 Faults = typing.Iterator[str]
+End = tuple[str, int | None]  # a job's state by result(), and a number that stands for its result
 
 
 @dataclasses.dataclass
@@ -26,6 +27,53 @@ class Queue:
         yield from (f"{mark} came again as a first attempt" for mark in repeated(firsts))
         if has_one_reader:
             yield from disorder(mark for mark in firsts if mark in self.kept)
+
+
+@dataclasses.dataclass
+class Job:
+    """Only its submitter cancels it, and at most once."""
+    ends: list[End] = dataclasses.field(default_factory=list)  # one for each reply of result()
+    was_cancelled: bool | None = False  # as cancel() returned; None: it got no reply
+    inspected: str | None = None  # the state by inspect(), after the end
+
+
+@dataclasses.dataclass
+class Ends:
+    """Each acknowledged job has one end, and all interfaces show it. Numbers are ids of jobs."""
+    jobs: dict[int, Job] = dataclasses.field(default_factory=dict)
+    returned: set[tuple[int, int]] = dataclasses.field(default_factory=set)  # with the result
+    listed: list[int] = dataclasses.field(default_factory=list)  # in the queue, after all ends
+    listed_dead: list[int] = dataclasses.field(default_factory=list)
+    followed_dead: list[int] = dataclasses.field(default_factory=list)
+
+    def count(self, state: str) -> int:
+        return sum(job.ends[0][0] == state for job in self.jobs.values() if job.ends)
+
+    def faults(self) -> Faults:
+        yield from (f"job {job_id} is still listed in its queue" for job_id in self.listed)
+        dead = {"the listing": self.listed_dead, "a follower": self.followed_dead}
+        for reader, ids in dead.items():
+            yield from (f"job {job_id} is a dead letter twice for {reader}"
+                        for job_id in repeated(ids))
+        for job_id, job in self.jobs.items():
+            if len(set(job.ends)) != 1:
+                yield f"job {job_id} has {len(set(job.ends))} ends: {job.ends}"
+            elif conflicts := list(self._conflicts(job_id, job, dead)):
+                yield f"job {job_id} is {job.ends[0][0]}, but {', and '.join(conflicts)}"
+
+    def _conflicts(self, job_id: int, job: Job, dead: dict[str, list[int]]) -> Faults:
+        state, result = job.ends[0]
+        if state not in ("done", "dead", "cancelled"):
+            yield "it was acknowledged"
+        if state == "done" and (job_id, result) not in self.returned:
+            yield "it has no result" if result is None else "no handler returned its result"
+        if job.was_cancelled not in (None, state == "cancelled"):
+            yield "cancel() succeeded" if job.was_cancelled else "no cancel() succeeded"
+        if job.inspected != ("dead" if state == "dead" else None):
+            yield f"inspect() shows {job.inspected}"
+        for reader, ids in dead.items():
+            if (job_id in ids) != (state == "dead"):
+                yield f"{reader} has {'a' if job_id in ids else 'no'} dead letter"
 
 
 @dataclasses.dataclass

@@ -126,6 +126,46 @@ def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
         assert len(found) == 1 and words in found[0], (words, found)
 
 
+def test_each_disagreement_about_the_end_of_a_job_is_noticed(_: Scene) -> None:
+    done, dead, cancelled, result = 1, 2, 3, 77
+
+    def faults(job_id: int | None = None, **planted: object) -> list[str]:
+        """Plants the values in that job, or else in the whole record."""
+        ends = agent_record.Ends(
+            {done: agent_record.Job([("done", result)] * 2),
+             dead: agent_record.Job([("dead", None)] * 2, inspected="dead"),
+             cancelled: agent_record.Job([("cancelled", None)] * 2, was_cancelled=True)},
+            returned={(done, result), (done, result + 1), (cancelled, 5)},
+            listed_dead=[dead], followed_dead=[dead])
+        vars(ends.jobs[job_id] if job_id else ends).update(planted)
+        return list(ends.faults())
+
+    assert not faults()
+    assert not faults(done, was_cancelled=None) and not faults(cancelled, was_cancelled=None)
+    assert not faults(listed_dead=[dead, 9])  # its submit got no reply
+    for found, words in (
+            (faults(done, ends=[]), "0 ends"),
+            (faults(done, ends=[("done", result), ("dead", None)]), "2 ends"),
+            (faults(done, ends=[("done", result), ("done", result + 1)]), "2 ends"),
+            (faults(done, ends=[("unknown", None)]), "it was acknowledged"),
+            (faults(done, ends=[("done", None)]), "it has no result"),
+            (faults(done, ends=[("done", 5)]), "no handler returned"),
+            (faults(done, was_cancelled=True), "done, but cancel() succeeded"),
+            (faults(dead, was_cancelled=True), "dead, but cancel() succeeded"),
+            (faults(cancelled, was_cancelled=False), "no cancel() succeeded"),
+            (faults(cancelled, inspected="dead"), "inspect() shows dead"),
+            (faults(done, inspected="running"), "inspect() shows running"),
+            (faults(dead, inspected=None), "inspect() shows None"),
+            (faults(listed=[done]), "still listed"),
+            (faults(listed_dead=[dead, cancelled]), "cancelled, but the listing has a dead"),
+            (faults(followed_dead=[dead, done]), "done, but a follower has a dead"),
+            (faults(listed_dead=[]), "the listing has no dead"),
+            (faults(followed_dead=[]), "a follower has no dead"),
+            (faults(listed_dead=[dead, dead]), "twice for the listing"),
+            (faults(followed_dead=[dead, 9, 9]), "twice for a follower")):
+        assert len(found) == 1 and words in found[0], (words, found)
+
+
 def test_steady_growth_is_noticed(_: Scene) -> None:
     samples = [{"level": min(10 * n, 150) + n % 3, "leak": 100 + 2 * n} for n in range(40)]
     assert long_run.growth_of(samples) == ["leak still grows: from 158 to 178"]
