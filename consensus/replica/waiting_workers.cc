@@ -14,8 +14,8 @@ namespace {
 using machine::Blob;
 using machine::LeaseId;
 
-// After a worker has not claimed, members choose by themselves for so many grace times.
-constexpr std::int64_t kLocalGraceTimes = 40;
+// After a worker has not claimed, members choose by themselves for this long, and a grace time.
+constexpr Nanos kLocalTime = seconds(1);
 constexpr std::uint32_t kMissesMax = 10;
 
 // What the directory's keys of that queue's workers begin with.
@@ -200,7 +200,7 @@ void WaitingWorkers::poll(const machine::State& state, Nanos now, Nanos grace,
                                                         state.registry.leases())) {
       if (queue.unclaimed_since != kNever && now - queue.unclaimed_since >= grace) {
         queue.unclaimed_since = now;
-        queue.local_until = now + grace * kLocalGraceTimes;
+        queue.local_until = now + grace + kLocalTime;
         queue.misses = std::min(queue.misses + 1, kMissesMax);
         queue.invited.clear();
       }

@@ -49,18 +49,19 @@ void job_command(Driven& driven, fuzz::Input& input, const Request& model) {
     const std::string result = entry_of(entry_of("", small(8)));
     if (request.kind == Kind::kReport) request.lease = model.lease;
     append_item(
-        Settlement{model.position.value, 1, static_cast<Verdict>(small(10)), bytes_of(kNoSubmitter),
+        Settlement{model.position.value, 1, static_cast<Verdict>(small(13)), bytes_of(kNoSubmitter),
                    bytes_of(result), Nanos{small(3)} + kBackoff, bytes_of("why")},
         made.value);
   }
   driven.apply(made);
 }
 
-// Of level 7.
+// Of levels 7 and 8.
 void queue_command(Driven& driven, fuzz::Input& input, const Request& model) {
   const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
-  constexpr std::array kKinds = {Kind::kSetQueue, Kind::kBury, Kind::kDeleteLetter,
-                                 Kind::kAwaitEnds, Kind::kListQueues};
+  constexpr std::array kKinds = {Kind::kSetQueue,       Kind::kBury,       Kind::kDeleteLetter,
+                                 Kind::kAwaitEnds,      Kind::kListQueues, Kind::kBuryJob,
+                                 Kind::kAwaitRevocation};
   OfStream made{{.kind = kKinds[small(kKinds.size())], .key = model.key}};
   Request& request = made.request;
   const std::string entry = entry_of(entry_of("", small(8)));
@@ -69,19 +70,24 @@ void queue_command(Driven& driven, fuzz::Input& input, const Request& model) {
     append_item(QueueRules{small(4) == 0, seconds(small(3)), seconds(1 + small(3)),
                            seconds(small(9)), seconds(small(40))},
                 made.value);
-  } else if (request.kind == Kind::kBury) {
+  } else if (request.kind == Kind::kBury || request.kind == Kind::kBuryJob) {
+    const bool is_of_worker = request.kind == Kind::kBuryJob && small(4) != 0;
     request.after = model.after;
-    append_item(
-        Burial{{model.position.value, 0, Verdict::kDead, bytes_of(kNoSubmitter), bytes_of(entry)},
-               {bytes_of(entry)}},
-        made.value);
+    if (is_of_worker) request.lease = model.lease;
+    append_item(Burial{{model.position.value, is_of_worker ? 1U : 0U, Verdict::kDead,
+                        bytes_of(kNoSubmitter), bytes_of(entry)},
+                       {bytes_of(entry)}},
+                made.value);
+  } else if (request.kind == Kind::kAwaitRevocation) {
+    request.after = model.after;
+    request.lease = model.lease;
   } else if (request.kind == Kind::kDeleteLetter) {
     request.after = model.after;
     request.position = model.position;
   } else if (request.kind == Kind::kAwaitEnds) {
     append_item(PositionItem{small(8)}, made.value);
   }
-  driven.apply(raise_level(kLevelResults.value));
+  driven.apply(raise_level((small(2) == 0 ? kLevelResults : kLevelKnown).value));
   driven.apply(made);
   std::array<std::byte, 200> answer{};
   (void)driven.machine().query(encoded(made), answer);

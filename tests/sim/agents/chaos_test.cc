@@ -32,6 +32,7 @@ class ChaosRun {
     team_.finish(seconds(600));
     team_.run_for(seconds(5));
     check_jobs();
+    check_cost_of_a_job();
     EXPECT_EQ(team_.queue().bytes + team_.queue().entries() + team_.index().lost_entries(), 0U);
     // On a long path, the nodes reach the same state at different times.
     std::map<std::uint64_t, std::set<std::uint16_t>> nodes_by_hash;
@@ -60,6 +61,7 @@ class ChaosRun {
   std::uint16_t any_node() { return static_cast<std::uint16_t>(1 + draw(3)); }
 
   Plan plan_for(const Message& job) {
+    if (is_instant_) return {};
     Plan plan{milliseconds(draw(10) == 0 ? draw(3000) : draw(5))};
     const std::uint32_t choice = is_calm_ ? 99 : draw(100);
     if (choice < 20)
@@ -96,7 +98,7 @@ class ChaosRun {
   }
 
   void act() {
-    const std::uint32_t choice = draw(16);
+    const std::uint32_t choice = draw(20);
     if (choice < 7 || jobs_.empty()) return submit();
     if (choice < 9) return hire();
     if (choice == 9) {
@@ -119,10 +121,60 @@ class ChaosRun {
       team_.run_for(milliseconds(draw(4000)));
       team_.cluster.heal();
       calm_since_ = team_.now();
+    } else if (choice == 12) {
+      World::halt(*workers_[draw(workers_.size())]);
+      calm_since_ = team_.now();
+      hire();
+    } else if (choice == 13) {
+      fill_a_disk();
+    } else if (choice == 14) {
+      cut_all_links();
     } else {
-      auto& [id, job] = *std::next(jobs_.rbegin(), draw(std::min<std::size_t>(jobs_.size(), 40)));
-      job.is_cancelled |= team_.cancel(id) == DIST_AGENT_OK;
+      cancel_a_job();
     }
+  }
+
+  // Each job is taken from the latest ones, which are likely to run.
+  void cancel_a_job() {
+    auto& [id, job] = *std::next(jobs_.rbegin(), draw(std::min<std::size_t>(jobs_.size(), 40)));
+    job.is_cancelled |= team_.cancel(id) == DIST_AGENT_OK;
+  }
+
+  // Results have no space, and half of the time dead letters have none either.
+  void fill_a_disk() {
+    submit();
+    const std::uint16_t node = any_node();
+    calm_since_ = kNever;
+    team_.leave_free(node, draw(2) == 0 ? 50 << 20 : 12 << 20);
+    for (std::uint32_t left = draw(4); left > 0; --left) cancel_a_job();
+    team_.run_for(milliseconds(draw(4000)));
+    team_.leave_free(node, std::uint64_t{1} << 40);
+    calm_since_ = team_.now();
+  }
+
+  // Now and then for longer than any request of the library waits.
+  void cut_all_links() {
+    submit();
+    calm_since_ = kNever;
+    for (const std::uint16_t node : consensus::kNodes) team_.cluster.isolate(node);
+    team_.run_for(draw(8) == 0 ? Line::kPatience + seconds(5) : milliseconds(draw(4000)));
+    team_.cluster.heal();
+    calm_since_ = team_.now();
+  }
+
+  // Its submission, one claim and one report, however many workers wait. A lost message can make an
+  // invited worker late, and then one more worker of each node claims.
+  void check_cost_of_a_job() {
+    constexpr std::size_t kJobs = 8;
+    calm_since_ = kNever;
+    for (int i = 0; i < 12; ++i)
+      team_.hire(join("idle", std::to_string(i)), always({}), {.node = any_node()});
+    is_instant_ = true;
+    team_.run_for(seconds(5));
+    team_.commands_for_jobs(2);
+    const std::uint64_t commands = team_.commands_for_jobs(kJobs);
+    EXPECT_GE(commands, 3 * kJobs);
+    EXPECT_LE(commands, 3 * kJobs + (path_.loss_ppm == 0 ? 0 : kJobs));
   }
 
   // An excused job runs again at once, and its record may be gone a few steps later.
@@ -198,13 +250,16 @@ class ChaosRun {
   }
 
   void check_jobs() {
+    const std::vector<std::uint64_t> letters = all_ids(team_, DIST_AGENT_DEAD_LETTERS);
     for (const auto& [id, job] : jobs_) {
       const Team::Result& result = team_.results[id];
       const auto starts = team_.starts_of(id);
       EXPECT_EQ(result.text == "cancelled by boss", job.is_cancelled);
       EXPECT_TRUE(!result.is_ok || (result.text == job.data && !starts.empty()));
-      if (!result.is_ok && !job.is_cancelled) {
-        EXPECT_EQ(team_.inspect(id).state, "dead");
+      const bool is_dead = !result.is_ok && !job.is_cancelled;
+      EXPECT_EQ(std::ranges::count(letters, id), is_dead ? 1 : 0) << "job " << id;
+      if (is_dead || job.is_cancelled) {
+        EXPECT_EQ(team_.inspect(id).state, is_dead ? "dead" : "none");
       }
       if (MessagePointer kept; job.has_kept_result) {
         ASSERT_EQ(await_result(*team_.boss, "work", id, team_.soon(), kept), DIST_AGENT_OK)
@@ -227,7 +282,7 @@ class ChaosRun {
   const consensus::ReplicaCluster::Path path_;
   Team team_;
   const std::uint32_t attempts_max_ = 1 + draw(5);
-  bool is_calm_ = false;
+  bool is_calm_ = false, is_instant_ = false;
   Nanos calm_since_;                          // the latest fault of the cluster has ended
   std::map<std::uint64_t, Nanos> due_since_;  // by position
   std::vector<std::uint64_t> ids_;            // likewise, from 1 on
@@ -236,7 +291,7 @@ class ChaosRun {
   std::map<std::uint64_t, Submitted> jobs_;
 };
 
-TEST(Chaos, EachJobEndsOnceWithinItsAttemptsAndWaitsForNoIdleWorker) {
+TEST(Chaos, EachJobEndsOnceWithinItsAttemptsAndNeitherWaitsNorPaysForIdleWorkers) {
   const auto [first, count] = seed_range(6);
   for (std::uint64_t seed = first; seed < first + count && !HasFailure(); ++seed) {
     SCOPED_TRACE(join("seed ", std::to_string(seed)));

@@ -8,43 +8,6 @@ namespace {
 
 using machine::Verdict;
 
-struct Ending {
-  dist_agent_job_state_t state = DIST_AGENT_JOB_UNKNOWN;
-  std::string text = {};
-  bool operator==(const Ending&) const = default;
-};
-
-Ending ending_of(Team& team, std::uint64_t id) {
-  MessagePointer result;
-  const auto error = await_result(*team.boss, "work", id, team.soon(), result);
-  EXPECT_TRUE(error == DIST_AGENT_OK || error == DIST_AGENT_NOT_FOUND) << last_error();
-  return error == DIST_AGENT_OK ? Ending{result->state, std::string(result->text())} : Ending{};
-}
-
-std::uint64_t submit_unawaited(Team& team, const std::string& data,
-                               const WriteOptions& options = {}) {
-  const dist_agent_bytes_t job{data.data(), data.size()};
-  dist_agent_written_t written{};
-  EXPECT_EQ(submit(*team.boss, "work", {&job, 1}, nullptr, options, team.soon(), written),
-            DIST_AGENT_OK);
-  return written.first;
-}
-
-std::vector<std::uint64_t> all_ids(Team& team, dist_agent_stream_t kind, std::uint32_t page) {
-  std::vector<std::uint64_t> ids;
-  for (std::uint64_t after = 0;;) {
-    const std::size_t before = ids.size();
-    EXPECT_EQ(list_job_page(*team.boss, kind, "work", after, page, team.soon(),
-                            [&](const dist_agent_job_t& job) {
-                              ids.push_back(job.id);
-                              after = job.position;
-                            }),
-              DIST_AGENT_OK)
-        << last_error();
-    if (ids.size() - before < page) return ids;
-  }
-}
-
 Plan rejects_bad(const Message& job) {
   return job.text().starts_with("bad")
              ? Plan{.failure = Failure{.verdict = Verdict::kDead, .why = "no"}}

@@ -2,8 +2,10 @@
 
 namespace ringroad::agent {
 
-Team::Team(std::uint64_t seed, const std::optional<consensus::ReplicaCluster::Path>& path)
+Team::Team(std::uint64_t seed, const std::optional<consensus::ReplicaCluster::Path>& path,
+           machine::Level level)
     : World(seed) {
+  if (level != machine::kLevelKnown) cluster.set_release_level(3, level);
   if (path) set_paths(*path);
   boss = &open("boss");
   RR_CHECK(await_results(*boss, soon(), results_) == DIST_AGENT_OK);
@@ -87,6 +89,25 @@ std::size_t Team::finish(Nanos limit) {
   return std::ranges::count_if(results, [](const auto& one) { return one.second.is_ok; });
 }
 
+void Team::leave_free(std::uint16_t node, std::uint64_t bytes) {
+  cluster.files(node).room_bytes = cluster.files(node).used_bytes() + bytes;
+  run_for(seconds(3));
+}
+
+std::uint64_t Team::commands_for_jobs(std::size_t count) {
+  const auto commands = [this] {
+    return requests[Kind::kPost] + requests[Kind::kPublish] + requests[Kind::kClaim] +
+           requests[Kind::kReport];
+  };
+  const std::uint64_t before = commands();
+  for (std::size_t i = 0; i < count; ++i) {
+    submit(1);
+    finish();
+    run_for(milliseconds(100));
+  }
+  return commands() - before;
+}
+
 // A snapshot that the replica is writing has the state to itself.
 void Team::check_snapshot() {
   if (cluster.any(1).is_saving()) return;
@@ -104,6 +125,36 @@ std::vector<Team::Start> Team::starts_of(std::uint64_t id) const {
   std::ranges::copy_if(starts, std::back_inserter(found),
                        [id](const Start& one) { return one.id == id; });
   return found;
+}
+
+Ending ending_of(Team& team, std::uint64_t id) {
+  MessagePointer result;
+  const auto error = await_result(*team.boss, "work", id, team.soon(), result);
+  EXPECT_TRUE(error == DIST_AGENT_OK || error == DIST_AGENT_NOT_FOUND) << last_error();
+  return error == DIST_AGENT_OK ? Ending{result->state, std::string(result->text())} : Ending{};
+}
+
+std::uint64_t submit_unawaited(Team& team, const std::string& data, const WriteOptions& options) {
+  const dist_agent_bytes_t job{data.data(), data.size()};
+  dist_agent_written_t written{};
+  EXPECT_EQ(submit(*team.boss, "work", {&job, 1}, nullptr, options, team.soon(), written),
+            DIST_AGENT_OK);
+  return written.first;
+}
+
+std::vector<std::uint64_t> all_ids(Team& team, dist_agent_stream_t kind, std::uint32_t page) {
+  std::vector<std::uint64_t> ids;
+  for (std::uint64_t after = 0;;) {
+    const std::size_t before = ids.size();
+    EXPECT_EQ(list_job_page(*team.boss, kind, "work", after, page, team.soon(),
+                            [&](const dist_agent_job_t& job) {
+                              ids.push_back(job.id);
+                              after = job.position;
+                            }),
+              DIST_AGENT_OK)
+        << last_error();
+    if (ids.size() - before < page) return ids;
+  }
 }
 
 }  // namespace ringroad::agent

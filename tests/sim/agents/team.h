@@ -44,7 +44,8 @@ class Team : public World {
   };
 
   explicit Team(std::uint64_t seed = 1,
-                const std::optional<consensus::ReplicaCluster::Path>& path = {});
+                const std::optional<consensus::ReplicaCluster::Path>& path = {},
+                machine::Level level = machine::kLevelKnown);
 
   Agent& hire(const std::string& name, const Handler& handler, const WorkerOptions& options = {});
   void declare(const std::function<void(machine::Keep&)>& change,
@@ -59,6 +60,11 @@ class Team : public World {
   dist_agent_error_t cancel(std::uint64_t id) { return cancel_job(*boss, "work", id, soon()); }
   // Waits until each job has a result. Returns how many have succeeded.
   std::size_t finish(Nanos limit = seconds(60));
+  // Leaves so much space on the node's disk. Returns when all nodes know.
+  void leave_free(std::uint16_t node, std::uint64_t bytes);
+  // Submits `count` jobs, each after the previous one's result. Returns the commands for all of
+  // them.
+  std::uint64_t commands_for_jobs(std::size_t count);
   // Node 1's state is written and read again.
   void check_snapshot();
   std::vector<Start> starts_of(std::uint64_t id) const;
@@ -84,5 +90,19 @@ class Team : public World {
 
   std::shared_ptr<Source> results_;
 };
+
+struct Ending {
+  dist_agent_job_state_t state = DIST_AGENT_JOB_UNKNOWN;
+  std::string text = {};
+  bool operator==(const Ending&) const = default;
+};
+
+// What `result()` says. It waits for the end.
+Ending ending_of(Team& team, std::uint64_t id);
+// No source waits for its result. Returns the id.
+std::uint64_t submit_unawaited(Team& team, const std::string& data,
+                               const WriteOptions& options = {});
+// Of the open jobs or the dead letters, listed in pages.
+std::vector<std::uint64_t> all_ids(Team& team, dist_agent_stream_t kind, std::uint32_t page = 100);
 
 }  // namespace ringroad::agent

@@ -85,6 +85,7 @@ class SimulatedLine final : public Line {
       std::memcpy(&header, request->bytes.data(), sizeof header);
       const Bytes body = request->bytes.subspan(sizeof header);
       client_.on_sent(now());
+      if (header.verb == host::RegistryVerb::kAsk) ++world_.requests[static_cast<Kind>(body[1])];
       if (header.verb == host::RegistryVerb::kRights) {
         reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
       } else if (header.verb == host::RegistryVerb::kCount) {

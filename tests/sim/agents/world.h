@@ -43,6 +43,7 @@ class World {
 
   consensus::StreamCluster cluster;
   Prng prng;
+  std::map<Kind, std::uint64_t> requests;    // that all agents have sent
   bool names_programs = false;               // as a real node does, so that leases have a holder
   std::uint32_t message_faults_percent = 0;  // as when links break and nodes restart
 

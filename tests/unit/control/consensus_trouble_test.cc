@@ -359,8 +359,8 @@ TEST(StreamTrouble, AFullDiskAboveTheReserveLacksSomethingOtherThanSpace) {
 }
 
 TEST(StreamTrouble, EachStateReachesThePeersAndHasItsOwnWords) {
-  constexpr std::array kWords = {"is checking", "is repairing", "under-replicated",
-                                 "have lost",   "disk full",    "limit reached", "finished jobs wait"};
+  constexpr std::array kWords = {"is checking", "is repairing",  "under-replicated",  "have lost",
+                                 "disk full",   "limit reached", "finished jobs wait"};
   for (std::size_t i = 0; i < kWords.size(); ++i) {
     NodeRecord record;
     record.streams.set(static_cast<StreamState>(i));

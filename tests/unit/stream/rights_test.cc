@@ -154,6 +154,18 @@ TEST(Rights, ACancelWritesOnlyAFailureOfItsOwnJob) {
   EXPECT_FALSE(may_cancel(agent::kJobIdsFirst, false) || may_cancel(agent::kJobIdsFirst + 1, true));
 }
 
+TEST(Rights, OnlyAWorkerOfTheQueueBuriesAJobAndSignsItsResult) {
+  const auto may_bury = [](std::string_view queue, std::string_view sender) {
+    const agent::Buffer entry = agent::encode(agent::Entry{.sender = bytes_of(sender)});
+    agent::Buffer value;
+    append_item(Burial{{1, 1, Verdict::kDead, bytes_of(kNoSubmitter), entry}, {entry}}, value);
+    return may({.kind = Kind::kBuryJob, .key = bytes_of(queue), .value = value});
+  };
+  EXPECT_TRUE(may_bury("q/jobs.a", "jobs.a"));
+  EXPECT_FALSE(may_bury("q/jobs.a", "printer"));
+  EXPECT_FALSE(may_bury("q/printer", "jobs.a"));
+}
+
 TEST(Rights, TheKeysOfTheGatewayNeedThoseOfItsClients) {
   EXPECT_TRUE(may(put("nats/kv/notes/color", "")) && may(put("natsume", "")));
   EXPECT_FALSE(may(put("nats/kv/other/color", "")) || may(erase("nats/consumers/a/b")));
