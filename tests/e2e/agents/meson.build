@@ -6,6 +6,10 @@ stop_server_exe = executable('stop-server', 'stop_server.cc',
   dependencies: [client_dep, threads_dep], override_options: cold_options)
 queues_exe = executable('queues', 'queues.cc',
   dependencies: [client_dep, threads_dep], override_options: cold_options)
+driven_workers = [
+  executable('driven-worker-c', 'driven_worker.c', dependencies: client_dep),
+  executable('driven-worker-cpp', 'driven_worker.cc', dependencies: [client_dep, threads_dep],
+    override_options: cold_options)]
 shrink_results_exe = executable('shrink-results', 'shrink_results.cc',
   link_with: [client_lib, agent_formats_lib], override_options: cold_options,
   dependencies: [consensus_machine_dep, core_dep, host_dep, system_dep, threads_dep])

@@ -15,6 +15,11 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
       depends: [client, control_exe, fabric_exe, dataplane_exe, log_tool_exe, ringroad_exe],
       suite: 'e2e', protocol: 'tap', timeout: 600)
   endforeach
+  test('agents-conformance', find_program('../agents/conformance_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [client, dataplane_exe, driven_workers, fabric_exe, gateway_exe, log_tool_exe,
+              ringroad_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 600)
   test('forwarding', find_program('forwarding_test.py'),
     args: ['--build', meson.project_build_root()],
     depends: [client, control_exe, fabric_exe, dataplane_exe, gateway_exe, log_tool_exe,

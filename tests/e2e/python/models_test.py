@@ -270,10 +270,7 @@ def test_a_task_that_suppresses_its_cancellation_has_not_succeeded(scene: harnes
         refuses(functools.partial(me.call, name, "call", timeout=LONG), ringroad.Failed, "")
         assert program.finish() == 0, program.tail()
         worker.serve(name)(lambda request: "whole")
-        result = me.result(name, job, LONG)
-        assert result[1:3] == (b"whole", None), (name, result)
-        # An agent that was not closed may take the job once more before its program exits.
-        assert result.attempts in ((2, 3) if end == "pass" else (2,)), (name, result)
+        assert me.result(name, job, LONG)[1:4] == (b"whole", None, 2), name
 
 
 @with_agents
