@@ -184,7 +184,8 @@ DIST_NET_API dist_agent_error_t dist_agent_inbox(dist_agent_t* agent, uint32_t w
  *
  * This is dist_agent_next_many() for a program that may not start at once what it takes, such as an
  * event loop or a gateway. Until its start a job does not time out, for an hour at most. If it is
- * released, failed or retried before, that counts as dist_agent_pass(). */
+ * released, failed or retried before, that counts as dist_agent_pass(). If the program dies, the
+ * jobs that it took in its last 20 ms may count as started. */
 DIST_NET_API dist_agent_error_t dist_agent_take(dist_agent_source_t* source, int64_t timeout_ms,
                                                 const dist_agent_message_t** messages, size_t count,
                                                 size_t* taken);

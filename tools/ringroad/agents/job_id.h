@@ -25,6 +25,8 @@ inline const char* final_state_name(dist_agent_job_state_t state) {
       return "dead";
     case DIST_AGENT_JOB_CANCELLED:
       return "cancelled";
+    case DIST_AGENT_JOB_EXPIRED:
+      return "expired";
     default:
       return "unknown";
   }
