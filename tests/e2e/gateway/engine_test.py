@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What a stream and its consumers know is the same at each gateway, and for agents."""
 
+import functools
 import json
 import pathlib
 import re
@@ -8,8 +9,8 @@ import signal
 import sys
 import threading
 
-from gateway_scene import (ADVISORIES, EXPLICIT, Gateways, as_agent, connect, connect_to_nats_2_10,
-                           harness, make)
+from gateway_scene import (ADVISORIES, EXPLICIT, Gateways, Wire, as_agent, connect,
+                           connect_to_nats_2_10, harness, make, start_nats_server)
 from harness import wait
 
 HOUR = 3600 * 10**9
@@ -52,6 +53,10 @@ def fill(wire, subject, count, data=""):
     for first in range(0, count, 100):
         send_all(wire, subject, ids := range(first, min(first + 100, count)), data)
         answers(wire, len(ids))
+
+
+def has_pull(wire: Wire, stream: str) -> bool:
+    return bool(wire.api(f"CONSUMER.INFO.{stream}.c")["num_waiting"])
 
 
 def deliveries(messages):
@@ -288,9 +293,32 @@ def test_a_pull_learns_that_its_gateway_is_cut_off(scene):
     gateways, wire, _ = two_gateways(scene)
     make(wire, "S")
     wire.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", "1", wire.inbox(1))
-    wait(lambda: wire.api("CONSUMER.INFO.S.c")["num_waiting"] == 1, 20, "the pull")
+    wait(lambda: has_pull(wire, "S"), 20, "the pull")
     gateways.nodes[1].kill()
     assert wire.next().status == "409 Leadership Change"
+
+
+def test_a_waiting_pull_survives_a_reconnect_as_on_nats_server(scene: harness.Scene) -> None:
+    def outcomes(port: int) -> list[object]:
+        wire, before, after = (connect(scene, port) for _ in range(3))
+        expiries = {"kept": HOUR, "missed": HOUR, "clock": 11 * 10**8}
+        for name in expiries:
+            make(wire, name, PATIENT | {"inactive_threshold": 4 * 10**9})
+        for name, expires in expiries.items():
+            client = wire if name == "clock" else before
+            client.say(f"SUB _INBOX.{name} {name}\r\n")
+            client.publish(f"$JS.API.CONSUMER.MSG.NEXT.{name}.c",
+                           json.dumps({"expires": expires}), f"_INBOX.{name}")
+            wait(functools.partial(has_pull, client, name), 20, "the pull")
+        before.socket.close()
+        assert wire.next().status == "408 Request Timeout"  # the gateway's timers have run
+        wire.store("missed")
+        seen: list[object] = [wire.pull("missed.c").delivery]
+        after.ask("SUB _INBOX.kept 1\r\n")
+        wire.store("kept")
+        return seen + [after.next().delivery]
+    ours = outcomes(Gateways(scene).ports[1])
+    assert ours == outcomes(start_nats_server(scene)) == [(1, 1), (1, 1)], ours
 
 
 def test_a_push_whose_subscriber_has_just_left_uses_no_attempt(scene):

@@ -126,13 +126,17 @@ void Consumer::on_pull(const std::string& to, std::string_view request, std::uin
     return pulls_.size() >= settings().pulls_max &&
            pulls_.size() - std::ranges::count(pulls_, 0U, &Pull::messages) >= settings().pulls_max;
   };
-  if (is_full()) poll_pulls(now);
+  if (is_full()) {
+    checks_inboxes_ = true;
+    poll_pulls(now);
+  }
   if (status.empty() && (is_full() || !shares_.pulls.has_space_for(client)))
     status = "409 Exceeded MaxWaiting";
   if (!status.empty()) return outlet_.send(to, {.headers = status_headers(status)});
   if (pull.is_hasty) pull.check = reader_->check();
   pull.claim = shares_.pulls.claim(client);
   pulls_.push_back(std::move(pull));
+  checks_inboxes_ = true;
   wake();
 }
 
@@ -169,6 +173,7 @@ void Consumer::on_flow_answer() {
 }
 
 Future<dist_registry_error_t> Consumer::flush() {
+  checks_inboxes_ = true;
   poll();
   Future<dist_registry_error_t> flushed;
   reader_->after_settled(flushed.setter());
@@ -199,7 +204,9 @@ Nanos Consumer::touch(Nanos now) {
   if (settings().idle_max != Nanos{})
     interval = std::clamp(settings().idle_max / 4, milliseconds(20), interval);
   if (interval == kNever) return kNever;
-  reader_->touch(is_pushed() ? kBoundTime : Nanos{});
+  const auto is_heard = [this](const Pull& pull) { return outlet_.hears_pull(pull.to); };
+  if (is_pushed() || std::ranges::any_of(pulls_, is_heard))
+    reader_->touch(is_pushed() ? kBoundTime : Nanos{});
   return touch_at_ = now + interval;
 }
 
@@ -221,10 +228,16 @@ Nanos Consumer::poll_push(Nanos now) {
 }
 
 // A pull does not expire while messages for it are being counted.
+//
+// A client that reconnects has no subscription for a while, and does not repeat its pull. So, as in
+// nats-server, such a pull is dropped only by a message, a heartbeat, a new pull or a request for
+// the consumer's state. Meanwhile it does not keep the consumer active.
 Nanos Consumer::poll_pulls(Nanos now) {
+  const bool checks_inboxes = std::exchange(checks_inboxes_, false);
   Nanos next = pulls_.empty() ? kNever : touch(now);
   for (Pull& pull : pulls_) {
-    if (!outlet_.hears_pull(pull.to)) pull.messages = 0;
+    if ((checks_inboxes || now >= pull.heartbeat_at) && !outlet_.hears_pull(pull.to))
+      pull.messages = 0;
     if (now >= pull.expires && pull.planned == 0) end_pull(pull, "408 Request Timeout");
     if (pull.messages == 0) continue;
     if (now >= pull.heartbeat_at) {
@@ -303,6 +316,7 @@ bool Consumer::may_wait() {
 
 // The pulls take turns, with one message each.
 std::size_t Consumer::choose(std::span<const agent::Delivery> offered) {
+  checks_inboxes_ = true;
   poll();
   if (is_pushed()) return is_subscribed_ ? offered.size() : 0;
   for (std::size_t passed = 0; plan_.size() < offered.size() && passed++ < pulls_.size();) {

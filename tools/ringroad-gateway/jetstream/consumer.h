@@ -77,7 +77,7 @@ class Consumer final : agent::GroupReader::Host {
   void on_flow_answer();
   // Ends the pulls with a status such as "409 Consumer Deleted".
   void dismiss(std::string_view status);
-  // When the group knows all that this gateway does.
+  // When the group knows all that this gateway does. Drops the pulls without a subscription.
   Future<dist_registry_error_t> flush();
   // It continues with the line's next pass, so that requests that came together share a command.
   void wake() { wake_at({}); }
@@ -129,6 +129,7 @@ class Consumer final : agent::GroupReader::Host {
   std::vector<std::pair<Pulls::iterator, std::uint64_t>> plan_;
   std::uint64_t last_number_ = 0, last_sequence_ = 0;  // for heartbeats
   bool is_subscribed_ = false;
+  bool checks_inboxes_ = false;  // the next poll drops the pulls without a subscription
   Nanos push_at_, touch_at_, sent_at_;
   std::size_t unanswered_bytes_ = 0;  // of flow control
   std::string flow_subject_;

@@ -264,7 +264,7 @@ void JetStream::wake_consumer(const std::string& path) {
     maybe_push(found->second);
 }
 
-// A pull consumer checks its pulls' subscriptions before each delivery, and at each tick.
+// A pull consumer checks its pulls' subscriptions by itself.
 void JetStream::on_interest(const std::string& pattern) {
   for (auto at = push_targets_.lower_bound({pattern, ""});
        at != push_targets_.end() && at->first == pattern; ++at) {
