@@ -303,7 +303,7 @@ def test_a_waiting_pull_survives_a_reconnect_as_on_nats_server(scene: harness.Sc
         wire, before, after = (connect(scene, port) for _ in range(3))
         expiries = {"kept": HOUR, "missed": HOUR, "clock": 11 * 10**8}
         for name in expiries:
-            make(wire, name, PATIENT | {"inactive_threshold": 4 * 10**9})
+            make(wire, name, PATIENT)
         for name, expires in expiries.items():
             client = wire if name == "clock" else before
             client.say(f"SUB _INBOX.{name} {name}\r\n")
@@ -319,6 +319,30 @@ def test_a_waiting_pull_survives_a_reconnect_as_on_nats_server(scene: harness.Sc
         return seen + [after.next().delivery]
     ours = outcomes(Gateways(scene).ports[1])
     assert ours == outcomes(start_nats_server(scene)) == [(1, 1), (1, 1)], ours
+
+
+def test_waiting_consumers_wake_no_thread_until_a_subscriber_comes(scene: harness.Scene) -> None:
+    def wakeups() -> list[str]:
+        threads = pathlib.Path(f"/proc/{gateways.programs[1].process.pid}/task").glob("*/status")
+        status, = (text for one in threads if "Name:\tjetstream" in (text := one.read_text()))
+        return re.findall(r"(?m)^voluntary_ctxt_switches.*", status)
+
+    def sleeps_through_heartbeats() -> bool:
+        before = wakeups()
+        assert [wire.next().status for _ in range(4)] == ["100 Idle Heartbeat"] * 4
+        return wakeups() == before
+
+    gateways = Gateways(scene)
+    wire, late = (connect(scene, gateways.ports[1]) for _ in range(2))
+    make(late, "S")
+    make(late, "late", {"deliver_subject": "to.late"})
+    late.store("late")
+    late.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", "1", late.inbox())
+    make(late, "P", {"deliver_subject": "out", "idle_heartbeat": 10**8})
+    wire.say("SUB out 1\r\n")
+    wait(sleeps_through_heartbeats, 20, "the thread to sleep")
+    late.say("SUB to.late 1\r\n")
+    assert late.next().delivery == (1, 1)
 
 
 def test_a_push_whose_subscriber_has_just_left_uses_no_attempt(scene):

@@ -66,6 +66,7 @@ Router::Router(Broker& broker, const Cluster& cluster, std::string address, Prng
 void Router::on_interest(const Subscription& subscription, bool has_come) {
   const std::string_view pattern = subscription.pattern, group = subscription.group;
   cluster_.interest.change(pattern, group, has_come);
+  cluster_.jetstream.bell().ring();
   has_new_interest_ |= has_come;
   if (!group.empty()) peers_.on_own_group(pattern, group, has_come);
   if (!group.empty() && has_come) new_group_since_ = std::min(new_group_since_, monotonic_now());

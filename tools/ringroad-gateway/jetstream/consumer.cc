@@ -79,13 +79,15 @@ std::string Pull::read(std::string_view request, const ConsumerSettings& setting
 
 Consumer::Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
                    Outlet& outlet, ConsumerShares& shares, const Stream& stream,
-                   ConsumerPointer record, std::function<void()> on_missing, Advise advise)
+                   ConsumerPointer record, std::function<void()> on_missing,
+                   std::function<void()> on_unused, Advise advise)
     : line_(line),
       outlet_(outlet),
       shares_(shares),
       stream_key_(stream.key()),
       record_(std::move(record)),
       on_missing_(std::move(on_missing)),
+      on_unused_(std::move(on_unused)),
       advise_(std::move(advise)),
       reader_(std::make_shared<agent::GroupReader>(line, appenders, gateway, stream_key_,
                                                    record_->name, static_cast<Host&>(*this))),
@@ -195,6 +197,7 @@ void Consumer::poll() {
   const Nanos now = line_.now();
   wake_at(is_pushed() ? poll_push(now) : poll_pulls(now));
   reader_->poll();
+  if (!has_clients()) on_unused_();
 }
 
 // Returns when the next one is due.

@@ -62,10 +62,10 @@ class Consumer final : agent::GroupReader::Host {
   // Publishes them, and calls back with whether all were stored and sent.
   using Advise = std::function<void(std::vector<Advisory>, std::function<void(bool)>)>;
 
-  // `on_missing`: the engine has no such group.
+  // `on_missing`: the engine has no such group. `on_unused`: has_clients() is false.
   Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
            Outlet& outlet, ConsumerShares& shares, const Stream& stream, ConsumerPointer record,
-           std::function<void()> on_missing, Advise advise);
+           std::function<void()> on_missing, std::function<void()> on_unused, Advise advise);
   ~Consumer();
   Consumer(const Consumer&) = delete;
   Consumer& operator=(const Consumer&) = delete;
@@ -83,7 +83,8 @@ class Consumer final : agent::GroupReader::Host {
   void wake() { wake_at({}); }
 
   std::size_t pull_count() const { return pulls_.size(); }
-  bool is_idle() const { return pulls_.empty() && !is_subscribed_ && reader_->is_idle(); }
+  bool has_clients() const { return !pulls_.empty() || is_subscribed_; }
+  bool is_busy() const { return !reader_->is_idle(); }
 
  private:
   using Pulls = std::list<Pull>;
@@ -118,7 +119,7 @@ class Consumer final : agent::GroupReader::Host {
   Shares<std::string>::Claim waiting_read_;
   const std::string stream_key_;
   ConsumerPointer record_;
-  const std::function<void()> on_missing_;
+  const std::function<void()> on_missing_, on_unused_;
   const Advise advise_;
   const std::shared_ptr<agent::GroupReader> reader_;
   agent::Line::Timer timer_{kNever, 0};

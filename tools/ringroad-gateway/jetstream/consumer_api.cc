@@ -241,10 +241,26 @@ Consumer& JetStream::running(const Stream& stream, const ConsumerPointer& consum
   const auto on_advisories = [this](std::vector<Advisory> all, std::function<void(bool)> on_end) {
     start(advise_all(std::move(all), std::move(on_end)));
   };
+  on_unused(path);
   return running_
-      .try_emplace(path, line_, appenders_, name_, outlet_, consumer_shares_, stream, consumer,
-                   on_missing, on_advisories)
+      .try_emplace(
+          path, line_, appenders_, name_, outlet_, consumer_shares_, stream, consumer, on_missing,
+          [this, path] { on_unused(path); }, on_advisories)
       .first->second;
+}
+
+// It stays for a moment, since the next pull usually follows at once.
+void JetStream::on_unused(const std::string& path) {
+  unused_.insert(path);
+  tidy_later();
+}
+
+void JetStream::stop_unused() {
+  for (const std::string& path : std::exchange(unused_, {})) {
+    const auto found = running_.find(path);
+    if (found == running_.end() || found->second.has_clients()) continue;
+    found->second.is_busy() ? on_unused(path) : void(running_.erase(found));
+  }
 }
 
 void JetStream::maybe_push(const ConsumerPointer& consumer) {
@@ -279,6 +295,10 @@ void JetStream::dismiss(std::string_view status) {
   flush();
   for (auto& [path, consumer] : running_) consumer.dismiss(status);
   running_.clear();
+  // The subscribers of push consumers stay if the cluster comes back in time.
+  line_.later(seconds(1), [this] {
+    for (const auto& [target, path] : push_targets_) wake_consumer(path);
+  });
 }
 
 Task<Json> JetStream::pull(Request& request) {

@@ -38,31 +38,33 @@ JetStream::JetStream(agent::Line& line, Outlet& outlet, std::string name)
       last_job_(agent::kJobIdsFirst + line.draw() % agent::kJobIdsDrawn) {
   author_->on_written = std::bind_front(&JetStream::on_written, this);
   route_lease_.start(name_);
-  tick();
+  start(catch_up());
 }
 
 void JetStream::start(Task<> task) {
-  if (!task.is_done()) tasks_.push_back(std::move(task));
+  if (task.is_done()) return;
+  tasks_.push_back(std::move(task));
+  tidy_later();
 }
 
-void JetStream::tick() {
-  line_.later(seconds(1), [this] { tick(); });
-  start(catch_up());
-  std::erase_if(running_, [](const auto& one) { return one.second.is_idle(); });
-  for (const auto& [path, consumer] : consumers_) wake_consumer(path);
-  tasks_after_sweep_ = 0;
+void JetStream::sweep_tasks() {
+  tasks_.remove_if([](const Task<>& task) { return task.is_done(); });
+  tasks_after_sweep_ = tasks_.size();
+}
+
+void JetStream::tidy_later() {
+  if (!std::exchange(is_tidy_due_, true)) line_.later(seconds(1), [this] { tidy(); });
+}
+
+// It repeats only while work is left. Each migration and redeclaration has a task.
+void JetStream::tidy() {
+  is_tidy_due_ = false;
+  stop_unused();
   redeclare_some();
   for (auto& [name, migration] : migrations_) refuse_overdue(migration);
-  const auto migrate_soon = [this](const std::string& stream) {
-    if (migrations_.size() < kMigrationsAtOnce && streams_.contains(stream))
-      migration_of(stream, false);
-  };
-  for (const auto& [name, stream] : streams_) {
-    if (stream->is_legacy) migrate_soon(name);
-  }
-  for (const auto& [path, consumer] : consumers_) {
-    if (consumer->is_legacy()) migrate_soon(consumer->stream);
-  }
+  if (may_have_legacy_) migrate_legacy();
+  sweep_tasks();
+  if (!tasks_.empty() || !to_redeclare_.empty()) tidy_later();
 }
 
 // ---- requests ----
@@ -139,10 +141,7 @@ void JetStream::on_letter(Letter letter) {
 
 // The lanes take turns at being first.
 void JetStream::poll() {
-  if (tasks_.size() > 2 * tasks_after_sweep_) {
-    tasks_.remove_if([](const Task<>& task) { return task.is_done(); });
-    tasks_after_sweep_ = tasks_.size();
-  }
+  if (tasks_.size() > 2 * tasks_after_sweep_) sweep_tasks();
   auto at = deferred_.upper_bound(last_admitted_);
   bool is_first = true;
   for (std::size_t left = deferred_.size(); left > 0; --left) {
@@ -314,6 +313,7 @@ void JetStream::on_stream_record(const std::string& name, std::string_view value
   }
   streams_.erase(name);
   if (stream != nullptr) streams_[name] = stream;
+  may_have_legacy_ |= stream != nullptr && stream->is_legacy;
   have_streams_changed_ = true;
 }
 
@@ -331,12 +331,14 @@ void JetStream::on_consumer_record(const std::string& path, std::string_view val
     push_targets_.erase({old.mapped()->settings.deliver_subject, path});
   if (consumer == nullptr) return;
   consumers_[path] = consumer;
+  may_have_legacy_ |= consumer->is_legacy();
   if (const std::string& target = consumer->settings.deliver_subject; !target.empty())
     push_targets_.emplace(target, path);
   changed_consumers_.insert(path);
 }
 
 void JetStream::on_current() {
+  if (may_have_legacy_) tidy_later();
   for (const std::string& path : std::exchange(changed_consumers_, {})) wake_consumer(path);
   if (!std::exchange(have_streams_changed_, false)) return;
   std::string lines, queues;
@@ -356,6 +358,21 @@ void JetStream::on_current() {
 }
 
 // ---- migrations: one at a time for each stream ----
+
+void JetStream::migrate_legacy() {
+  may_have_legacy_ = false;
+  const auto migrate_soon = [this](const std::string& stream) {
+    if (!streams_.contains(stream)) return;
+    may_have_legacy_ = true;
+    if (migrations_.size() < kMigrationsAtOnce) migration_of(stream, false);
+  };
+  for (const auto& [name, stream] : streams_) {
+    if (stream->is_legacy) migrate_soon(name);
+  }
+  for (const auto& [path, consumer] : consumers_) {
+    if (consumer->is_legacy()) migrate_soon(consumer->stream);
+  }
+}
 
 // Invariant: it cannot end before the cluster has answered.
 JetStream::Migration& JetStream::migration_of(const std::string& stream, bool may_create) {

@@ -5,6 +5,7 @@
 // any co_await, so a task holds shared pointers to their records, and no reference into a map.
 #pragma once
 
+#include <atomic>
 #include <unordered_map>
 
 #include "tools/ringroad-gateway/cluster/mailbox.h"
@@ -31,7 +32,7 @@ class JetStream final : private agent::RouteLease::Holder {
   void dismiss(std::string_view status);
   // Before the gateway ends, so that no declaration waits for it.
   void leave();
-  // When a majority of the cluster has last answered. 0: never.
+  // When a majority of the cluster has last answered. 0: never. Any thread may call it.
   Nanos answered_at() const { return answered_at_; }
 
  private:
@@ -95,7 +96,10 @@ class JetStream final : private agent::RouteLease::Holder {
   void end_turn(const std::string& directory);
   Task<Json> attempt(const Method& method, Request& request, int number);
   void warn_of_unused_settings(const Json& config);
-  void tick();
+  void tidy_later();
+  void tidy();
+  void sweep_tasks();
+  void migrate_legacy();
   Task<> catch_up();
   void on_stream_record(const std::string& name, std::string_view value, std::uint64_t revision);
   void on_consumer_record(const std::string& path, std::string_view value, std::uint64_t revision);
@@ -170,6 +174,8 @@ class JetStream final : private agent::RouteLease::Holder {
   Task<Json> info_of(StreamPointer stream, ConsumerPointer consumer);
   void wake_consumer(const std::string& path);
   void maybe_push(const ConsumerPointer& consumer);
+  void on_unused(const std::string& path);
+  void stop_unused();
   Consumer& running(const Stream& stream, const ConsumerPointer& consumer);
 
   agent::Line& line_;
@@ -178,7 +184,8 @@ class JetStream final : private agent::RouteLease::Holder {
   Engine engine_{line_};
   agent::Appenders appenders_{line_};
   Records stream_records_, consumer_records_;
-  Nanos answered_at_;
+  std::atomic<Nanos> answered_at_;
+  bool is_tidy_due_ = false, may_have_legacy_ = false;
   std::set<std::string> warned_of_;
 
   Shares<std::string> post_bytes_, requests_;  // in flight, by stream
@@ -192,6 +199,7 @@ class JetStream final : private agent::RouteLease::Holder {
   std::map<std::string, StreamPointer, std::less<>> streams_;
   std::map<std::string, ConsumerPointer> consumers_;  // by path, as is the next
   std::map<std::string, Consumer> running_;
+  std::set<std::string> unused_;           // paths of running ones that may have no client
   std::multiset<std::string> unanswered_;  // they push nothing before their creation is answered
   std::set<std::pair<std::string, std::string>> push_targets_;  // delivery subject and path
   std::set<std::string> changed_consumers_;                     // paths, until on_current()

@@ -1,6 +1,12 @@
 #include "tools/ringroad-gateway/jetstream/records.h"
 
 namespace ringroad::gateway {
+namespace {
+
+// The registry's client would renew a longer watch as often.
+constexpr Nanos kWatchTime = seconds(5);
+
+}  // namespace
 
 Future<bool> Records::catch_up() {
   Future<bool> is_current;
@@ -25,22 +31,45 @@ machine::Request Records::watch() const {
 
 // One reading serves all who have waited since the one before.
 Task<> Records::run() {
+  bool is_current = false;
   while (!waiters_.empty()) {
     const auto waiters = std::exchange(waiters_, {});
     const auto refusal = co_await read_changes().refusal();
-    if (!refusal) on_current_();
-    for (const auto& waiter : waiters) waiter(!refusal);
+    is_current = !refusal;
+    if (is_current) on_current_();
+    for (const auto& waiter : waiters) waiter(is_current);
   }
   is_running_ = false;
-  if (watch_tag_ != 0 || next_.number == 0) co_return Done{};
+  is_current ? await_change() : retry_later();
+  co_return Done{};
+}
+
+// A watch that ends without a change moves the position on, so that it stays within the registry's
+// history.
+void Records::await_change() {
+  if (watch_tag_ != 0) return;
+  const auto on_end = [this](const RegistryEnd& end) {
+    watch_tag_ = 0;
+    if (end.error != DIST_REGISTRY_OK && end.error != DIST_REGISTRY_COMPACTED) return retry_later();
+    const machine::Answer answer = end.reader().answer();
+    if (end.error != DIST_REGISTRY_OK || answer.count != 0 || answer.more || is_running_ ||
+        next_.number == 0) {
+      return void(catch_up());
+    }
+    if (end.next.number > next_.number) next_ = end.next;
+    await_change();
+  };
   watch_tag_ =
       line_.ask({.request = watch(), .consistency = DIST_REGISTRY_STALE, .flags = host::kWaits},
-                [this](const auto& end) {
-                  watch_tag_ = 0;
-                  if (end.error == DIST_REGISTRY_OK || end.error == DIST_REGISTRY_TIMED_OUT)
-                    catch_up();
-                });
-  co_return Done{};
+                on_end, kWatchTime);
+}
+
+void Records::retry_later() {
+  if (std::exchange(is_retry_due_, true)) return;
+  line_.later(seconds(1), [this] {
+    is_retry_due_ = false;
+    catch_up();
+  });
 }
 
 Task<> Records::read_changes() {

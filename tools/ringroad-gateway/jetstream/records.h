@@ -22,7 +22,8 @@ class Records {
         on_change_(std::move(on_change)),
         on_current_(std::move(on_current)) {}
 
-  // True when it has told all changes from before the call. From then on it watches for more.
+  // True when it has told all changes from before the call. From then on it watches for more, and
+  // after a failure it tries again by itself.
   Future<bool> catch_up();
   // The first revision whose changes it has not told.
   std::uint64_t next_revision() const { return next_.number; }
@@ -31,6 +32,8 @@ class Records {
 
  private:
   Task<> run();
+  void await_change();
+  void retry_later();
   Task<> read_changes();
   Task<> read_all();
   void apply(const machine::KeyItem& item, bool is_there);
@@ -45,7 +48,7 @@ class Records {
   machine::Next next_;  // 0: all keys have to be read
   std::vector<std::function<void(bool)>> waiters_;
   std::uint64_t watch_tag_ = 0;
-  bool is_running_ = false;
+  bool is_running_ = false, is_retry_due_ = false;
   std::optional<Task<>> running_;
 };
 

@@ -127,6 +127,7 @@ void JetStream::on_renewed() {
   const Nanos until = route_lease_.valid_until();
   outlet_.put({.kind = Letter::Kind::kLease, .client = static_cast<std::uint64_t>(until.count)});
   if (line_.now() >= until) return;
+  answered_at_ = std::max(answered_at(), until - agent::kRouteLeaseTime);
   unsure_.clear();
   unsure_bytes_ = 0;
 }

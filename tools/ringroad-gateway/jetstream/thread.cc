@@ -1,5 +1,7 @@
 #include "tools/ringroad-gateway/jetstream/thread.h"
 
+#include <pthread.h>
+
 #include <thread>
 
 #include "dataplane/client/agent/threaded_line.h"
@@ -8,7 +10,7 @@
 namespace ringroad::gateway {
 namespace {
 
-constexpr Nanos kQuorumAge = seconds(3), kInterestInterval = milliseconds(20);
+constexpr Nanos kQuorumAge = seconds(3);
 
 // Its thread brings the letters, and the line's thread the cluster's answers. Both hold the line's
 // lock.
@@ -36,14 +38,16 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
     const Nanos deadline = line_.now() + kClusterTimeout;
     while (jetstream_->answered_at() == Nanos{} && line_.now() < deadline)
       line_.pause(milliseconds(1));
-    answered_at_ns_ = line_.now().count;
+    started_at_ = line_.now();
     hand_over();
     thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
     return absl::OkStatus();
   }
 
   Mailbox& mailbox() override { return mailbox_; }
-  bool has_quorum(Nanos now) const override { return now - Nanos(answered_at_ns_) < kQuorumAge; }
+  bool has_quorum(Nanos now) const override {
+    return now - std::max(started_at_, jetstream_->answered_at()) < kQuorumAge;
+  }
 
   void dismiss(std::string_view status) override {
     const auto lock = line_.lock();
@@ -54,16 +58,15 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
 
  private:
   void run(const std::stop_token& stop) {
+    pthread_setname_np(pthread_self(), "jetstream");
     const std::stop_callback wake(stop, [this] { mailbox_.bell().ring(); });
     while (!stop.stop_requested()) {
       auto lock = line_.lock();
       take_letters();
       const bool has_deferred = jetstream_->has_deferred();
       for (const std::string& pattern : interest_.take_changed()) jetstream_->on_interest(pattern);
-      answered_at_ns_ = std::max(answered_at_ns_.load(), jetstream_->answered_at().count);
       lock.unlock();
-      mailbox_.bell().wait(has_deferred ? 1
-                                        : static_cast<int>(kInterestInterval.count / 1'000'000));
+      mailbox_.bell().wait(has_deferred ? 1 : -1);
     }
   }
 
@@ -103,7 +106,7 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
   Interest& interest_;
   Mailbox mailbox_;
   std::vector<Letter> out_;
-  std::atomic<std::int64_t> answered_at_ns_ = 0;
+  Nanos started_at_;
   agent::ThreadedLine line_;
   std::unique_ptr<JetStream> jetstream_;
   std::jthread thread_;

@@ -22,7 +22,8 @@ class JetStreamThread {
                                                                 Mailbox& loop, Interest& interest);
   virtual ~JetStreamThread() = default;
 
-  // Takes the clients' messages to "$JS.>", and to the subjects of streams.
+  // Takes the clients' messages to "$JS.>", and to the subjects of streams. Ring its bell after
+  // each change of `interest`.
   virtual Mailbox& mailbox() = 0;
   // Ends the waiting pulls with that status. `loop` has the messages when it returns.
   virtual void dismiss(std::string_view status) = 0;
