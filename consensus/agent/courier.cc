@@ -64,20 +64,23 @@ dist_net_error_t Courier::send_some(const Address& to, Waiting& waiting) {
                                   .data = part});
   }
   const bool is_marked = waiting.token != 0 && part.size() < rest.size();
+  if (is_marked) in_pieces_.try_emplace(waiting.token, false);
   const auto error = transmit_(to, message, waiting.token | (is_marked ? kTokenOfPiece : 0));
   if (error == DIST_NET_SUCCESS) waiting.sent += part.size();
   return error;
 }
 
-// A receiver may attach, or a link come back, between two pieces.
+// A receiver may attach, or a link come back, between two pieces. A note that was dropped has its
+// outcome before its pieces have theirs.
 std::optional<dist_net_outcome_t> Courier::on_outcome(std::uint64_t token,
                                                       dist_net_outcome_t outcome) {
   if ((token & kTokenOfPiece) != 0) {
-    if (outcome != DIST_NET_DELIVERED) incomplete_.insert(token & ~kTokenOfPiece);
+    const auto note = in_pieces_.find(token & ~kTokenOfPiece);
+    if (note != in_pieces_.end() && outcome != DIST_NET_DELIVERED) note->second = true;
     return std::nullopt;
   }
-  const bool is_incomplete = incomplete_.erase(token) == 1;
-  return is_incomplete && outcome == DIST_NET_DELIVERED ? DIST_NET_UNKNOWN : outcome;
+  const auto note = in_pieces_.extract(token);
+  return note && note.mapped() && outcome == DIST_NET_DELIVERED ? DIST_NET_UNKNOWN : outcome;
 }
 
 Nanos Courier::poll(Nanos now, std::vector<std::uint64_t>& unsent) {
@@ -103,6 +106,11 @@ Nanos Courier::poll(Nanos now, std::vector<std::uint64_t>& unsent) {
 bool Courier::is_busy(Nanos now) const {
   return std::ranges::any_of(
       queues_, [&](const auto& one) { return is_moving(one.first, one.second, now); });
+}
+
+bool Courier::is_busy(const Address& to, Nanos now) const {
+  const auto at = queues_.find(to);
+  return at != queues_.end() && is_moving(to, at->second, now);
 }
 
 void Courier::on_gone(const Address& address, Nanos now) {

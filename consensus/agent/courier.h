@@ -7,7 +7,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <set>
 
 #include "consensus/agent/formats.h"
 
@@ -46,8 +45,9 @@ class Courier {
   std::optional<dist_net_outcome_t> on_outcome(std::uint64_t token, dist_net_outcome_t outcome);
   // Sends what waits, and returns when to do so again. `unsent` gets the tokens of lost notes.
   Nanos poll(Nanos now, std::vector<std::uint64_t>& unsent);
-  // Whether something waits for a receiver that reads.
+  // Whether something waits for a receiver that reads. The first form checks all receivers.
   bool is_busy(Nanos now) const;
+  bool is_busy(const Address& to, Nanos now) const;
   // The agent there has gone. Others may share its address.
   void on_gone(const Address& address, Nanos now);
 
@@ -86,7 +86,8 @@ class Courier {
   std::size_t queued_bytes_ = 0, arrived_bytes_ = 0;
   std::map<Way, Arriving> arriving_;
   std::int64_t last_serial_ = 0;
-  std::set<std::uint64_t> incomplete_;  // the tokens of notes of which a piece may be lost
+  // By token, the notes in pieces that have no outcome yet. True: a piece may be lost.
+  std::map<std::uint64_t, bool> in_pieces_;
   std::vector<std::uint64_t> dropped_;  // by on_gone()
 };
 

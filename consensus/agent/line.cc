@@ -298,7 +298,7 @@ dist_net_error_t Line::send(const Address& to, Bytes note, std::uint64_t token) 
   if (!is_attached_) return DIST_NET_DISCONNECTED;
   const Nanos now = this->now();
   const dist_net_error_t error = courier_->send(to, note, token, now);
-  if (courier_->is_busy(now)) wake_before(now + kSendPause);
+  if (courier_->is_busy(to, now)) wake_before(now + kSendPause);
   return error;
 }
 
