@@ -206,14 +206,19 @@ void Agent::answer_whether_arrived(const Address& caller, const Note& question) 
     const Message& call = *open->second.message;
     if (call.is_known_queued && call.source == nullptr) answer.type = Note::Type::kQueued;
   } else if (!reliable_sender_.is_sending(caller, question.number)) {
-    if (reliable_sender_.may_have_lost(caller, question.number)) return;
+    const LostCalls& lost = reliable_sender_.lost_calls();
+    if (lost.contains(caller, question.number)) return;
+    if (const auto forgotten_at = lost.forgotten_at()) {
+      if (question.part == 0) return;  // a caller of 0.5.0 would ignore the limit
+      answer.time_left = std::clamp(line_.now() - *forgotten_at, Nanos{1}, machine::kKeptTimeMax);
+    }
     answer.type = Note::Type::kRecalled;
   }
   tell(caller, answer);
 }
 
 void Agent::tell(const Address& to, const Note& note) {
-  if (note.number != 0) return reliable_sender_.send(to, note.number, encode_note(note));
+  if (note.number != 0) return reliable_sender_.tell(to, note.number, encode_note(note));
   if (line_.courier().room(to, line_.now()) != Room::kNone) (void)line_.send(to, encode_note(note));
 }
 

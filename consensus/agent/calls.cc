@@ -13,6 +13,10 @@
 // puts their parts in order. A call is not: its caller asks whether it has arrived (kAskArrived),
 // and gets kRecalled if it has not. Each sending of a call has a new number, so that a repeated
 // answer to an earlier one has no effect.
+//
+// A callee that has forgotten which replies it gave up (lost_calls.h) knows only of recent calls.
+// Its kRecalled then has that age limit as `time_left`. A question with a `part` of 1 says that the
+// caller checks it.
 #include <algorithm>
 #include <utility>
 
@@ -49,6 +53,10 @@ Servers& servers_of(Agent& agent, const std::string& name) {
   if (agent.servers.size() >= kServedNamesMax)
     std::erase_if(agent.servers, [](const auto& one) { return !one.second.is_asking; });
   return agent.servers[name] = {.turn = agent.line().draw()};
+}
+
+void expire_busy_times(Servers& servers, Nanos now) {
+  std::erase_if(servers.busy_until, [now](const auto& one) { return one.second <= now; });
 }
 
 void ask_who_is_idle(Agent& agent, const std::string& name) {
@@ -90,8 +98,7 @@ class Call final : public Source {
         std::ranges::find(serving, idle_server_, [](const auto& one) { return one.second; });
     if (idle != serving.end()) return Callee(*idle);
     Servers& servers = servers_of(agent(), name_);
-    std::erase_if(servers.busy_until,
-                  [&](const auto& one) { return one.second <= agent().line().now(); });
+    expire_busy_times(servers, agent().line().now());
     const auto is_busy = [&](const auto& one) { return servers.busy_until.contains(one.second); };
     if (!std::ranges::all_of(serving, is_busy)) std::erase_if(serving, is_busy);
     return Callee(serving[servers.turn++ % serving.size()]);
@@ -128,6 +135,7 @@ class Call final : public Source {
 
   void on_note(const Address& from, const Note& note) override {
     if (has_ended() || from != callee_.second) return;
+    if (note.type == Note::Type::kRecalled && is_older_than(note.time_left)) return;
     has_arrived_ = true;
     set_queued(note.type == Note::Type::kQueued);
     if (note.type == Note::Type::kQueued || note.type == Note::Type::kDequeued) return;
@@ -180,6 +188,11 @@ class Call final : public Source {
   }
 
  private:
+  // 0 is no limit. The margin is for clocks that run at different rates.
+  bool is_older_than(Nanos limit) const {
+    return limit != Nanos{} && agent().line().now() - sent_at_ >= limit - limit / 100;
+  }
+
   // The note's `time_left` says how long its sender repeats the parts before it.
   void on_part(MessagePointer part, const Note& note) {
     const bool is_repeated = note.time_left > Nanos{};
@@ -220,7 +233,7 @@ class Call final : public Source {
     if (questions_left == 0) return fail_with("the link failed, and the call may have been done");
     Line& line = agent().line();
     const Buffer question = agent().encode_note(
-        {.type = Note::Type::kAskArrived, .number = number_, .name = bytes_in(name_)});
+        {.type = Note::Type::kAskArrived, .number = number_, .part = 1, .name = bytes_in(name_)});
     if (line.send(callee_.second, question) == DIST_NET_SUCCESS) --questions_left;
     line.later(kQuestionPause + line.write_time(), [call = self<Call>(), number, questions_left] {
       call->ask_whether_arrived(number, questions_left);
@@ -259,6 +272,7 @@ class Call final : public Source {
       }
       if (error == DIST_NET_SUCCESS) {
         callee_ = *callee;
+        sent_at_ = now;
         return;
       }
       if (error == DIST_NET_WOULD_BLOCK || error == DIST_NET_DISCONNECTED) {
@@ -300,6 +314,7 @@ class Call final : public Source {
       return;
     }
     servers.queued.insert(number_);
+    expire_busy_times(servers, agent().line().now());
     servers.busy_until[callee_.second] = agent().line().now() + kBusyTime;
     if (!servers.is_asking) ask_who_is_idle(agent(), name_);
   }
@@ -339,6 +354,7 @@ class Call final : public Source {
   const Buffer data_;
   const Nanos deadline_;
   std::uint64_t number_;
+  Nanos sent_at_;
   Line::Timer timer_, gap_timer_;
   Nanos unattached_since_ = kNever;  // a callee's node has first reported no receiver
   Callee callee_;

@@ -13,16 +13,23 @@ constexpr Nanos kPauseMin = milliseconds(20), kPauseMax = seconds(2);
 
 }  // namespace
 
-void ReliableSender::send(const Address& to, std::uint64_t call, Buffer note, Nanos deadline) {
-  const Nanos now = line_.now();
+void ReliableSender::add(Pending pending) {
+  const Address to = pending.key.first;
+  const Nanos now = pending.first_sent_at;
+  lost_calls_.expire(now);
   if (bytes_ > kPendingBytesMax) {
-    if (line_.courier().room(to, now) != Room::kNone) (void)line_.send(to, note);
-    return lost_calls_.add(to, call);
+    if (line_.courier().room(to, now) != Room::kNone) (void)line_.send(to, pending.note);
+    return record_loss(pending);
   }
-  bytes_ += note.size() + kEntryBytes;
-  ++pending_counts_[{to, call}];
-  transmit(pending_.emplace_hint(pending_.end(), ++last_token_,
-                                 Pending{{to, call}, std::move(note), now, deadline}));
+  bytes_ += pending.note.size() + kEntryBytes;
+  ++pending_counts_[pending.key];
+  transmit(pending_.emplace_hint(pending_.end(), ++last_token_, std::move(pending)));
+}
+
+void ReliableSender::record_loss(const Pending& pending) {
+  const Nanos now = line_.now();
+  if (pending.is_reply && now < pending.deadline)
+    lost_calls_.add(pending.key.first, pending.key.second, pending.deadline, now);
 }
 
 void ReliableSender::transmit(Map::iterator at) {
@@ -46,7 +53,7 @@ void ReliableSender::retry_later(Map::iterator at) {
   const Pending& pending = at->second;
   const Nanos now = line_.now(), age = now - pending.first_sent_at;
   if (now >= pending.deadline || age >= kRetryTime) {
-    if (now < pending.deadline) lost_calls_.add(pending.key.first, pending.key.second);
+    record_loss(pending);
     return erase(at);
   }
   Retry& next = retries_[pending.key];

@@ -17,17 +17,20 @@ class ReliableSender {
 
   explicit ReliableSender(Line& line) : line_(line) {}
 
-  // Gives up at `deadline`, or after kRetryTime.
-  void send(const Address& to, std::uint64_t call, Buffer note, Nanos deadline = kNever);
+  // For a reply or a part of one. Gives up at `deadline`, or after kRetryTime.
+  void send(const Address& to, std::uint64_t call, Buffer note, Nanos deadline) {
+    add({{to, call}, std::move(note), line_.now(), deadline, true});
+  }
+  // For other notes. Losing one cannot make a call run twice, so that is not recorded.
+  void tell(const Address& to, std::uint64_t call, Buffer note) {
+    add({{to, call}, std::move(note), line_.now(), kNever, false});
+  }
   // Ignores the tokens of others.
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome);
   bool is_sending(const Address& to, std::uint64_t call) const {
     return pending_counts_.contains({to, call});
   }
-  // Whether it has given up a note before its deadline.
-  bool may_have_lost(const Address& to, std::uint64_t call) const {
-    return lost_calls_.may_contain(to, call);
-  }
+  LostCalls& lost_calls() { return lost_calls_; }
   // False: so much of this call waits for a retry that its handler should wait too.
   bool has_space(const Address& to, std::uint64_t call) const;
   // For an agent that closes.
@@ -40,6 +43,7 @@ class ReliableSender {
     Key key;
     Buffer note;
     Nanos first_sent_at, deadline;
+    bool is_reply;
   };
   using Map = std::map<std::uint64_t, Pending>;  // by token
   // Later notes of the call join it, so that a receiver that is away costs one timer.
@@ -49,6 +53,8 @@ class ReliableSender {
     Line::Timer timer;
   };
 
+  void add(Pending pending);
+  void record_loss(const Pending& pending);
   void transmit(Map::iterator at);
   void retry_later(Map::iterator at);
   void retry(const Key& key);

@@ -225,13 +225,64 @@ TEST(LostCalls, OfACallerThatDiedDoNotCountAgainstLaterCallsOrOtherCallers) {
   const Address dead{1, 10}, other{2, 10};
   constexpr std::uint64_t kFirst = 123'456'789, kCount = 3 * LostCalls::kEntriesMax;
   LostCalls lost;
-  for (std::uint64_t i = 0; i < kCount; ++i) lost.add(dead, kFirst + i);
-  lost.add(dead, kFirst << 8);  // our own call to that agent
-  EXPECT_TRUE(lost.may_contain(dead, kFirst) && lost.may_contain(dead, kFirst + kCount - 1));
-  EXPECT_FALSE(lost.may_contain(dead, kFirst + kCount));
-  EXPECT_FALSE(lost.may_contain(other, kFirst));
-  for (std::uint32_t type = 0; type <= LostCalls::kEntriesMax; ++type) lost.add({3, type}, 1);
-  EXPECT_TRUE(lost.may_contain({3, LostCalls::kEntriesMax}, 1)) << "a full table forgets nothing";
+  for (std::uint64_t i = 0; i < kCount; ++i) lost.add(dead, kFirst + i, kNever, {});
+  EXPECT_TRUE(lost.contains(dead, kFirst) && lost.contains(dead, kFirst + kCount - 1));
+  EXPECT_FALSE(lost.contains(dead, kFirst + kCount));
+  EXPECT_FALSE(lost.contains(other, kFirst) || lost.forgotten_at());
+}
+
+TEST(LostCalls, AreRecordedOnlyForRepliesAndUntilTheirDeadline) {
+  Team team;
+  const Address away = team.open("away", 2).line().address();
+  ReliableSender& sender = team.boss->reliable_sender();
+  team.message_faults_percent = 100;
+  const Nanos deadline = team.now() + ReliableSender::kRetryTime + seconds(5);
+  sender.send(away, 1, {}, deadline);
+  sender.tell(away, std::uint64_t{1} << 30, {});
+  team.run_for(deadline - team.now() - seconds(1));
+  EXPECT_EQ(sender.lost_calls().size(), 1U);
+  team.run_for(seconds(1));
+  sender.tell(away, 2, {});
+  EXPECT_EQ(sender.lost_calls().size(), 0U);
+}
+
+TEST(LostCalls, ThatOverflowPutOnlyEarlierCallsInDoubt) {
+  for (const bool is_earlier : {true, false}) {
+    Team team;
+    Agent& worker = team.hire("only", always({}));
+    LostCalls& lost = worker.reliable_sender().lost_calls();
+    const auto overflow = [&] {
+      for (std::uint32_t type = 0; type <= LostCalls::kEntriesMax; ++type)
+        lost.add({3, type}, 1, kNever, team.now());
+      team.run_for(seconds(1));
+    };
+    if (!is_earlier) overflow();
+    ASSERT_EQ(team.boss->directory().sync(team.soon()), DIST_AGENT_OK);
+    team.loses_messages = true;
+    const Call one = call(team, *team.boss);
+    if (is_earlier) overflow();
+    team.loses_messages = false;
+    MessagePointer reply;
+    ASSERT_EQ(one->next(team.soon(), reply), DIST_AGENT_OK);
+    EXPECT_EQ(reply->kind, is_earlier ? DIST_AGENT_FAILURE : DIST_AGENT_REPLY);
+    EXPECT_EQ(team.starts.size(), is_earlier ? 0U : 1U);
+    EXPECT_EQ(lost.size(), LostCalls::kEntriesMax);
+  }
+}
+
+TEST(Courier, KeepsNothingOfANoteThatWasDroppedBetweenTwoPieces) {
+  std::vector<std::uint64_t> sent, unsent;
+  Courier courier(
+      [&](const Address&, Bytes, std::uint64_t token) {
+        sent.push_back(token);
+        return sent.size() == 1 ? DIST_NET_SUCCESS : DIST_NET_NOT_CONNECTED;
+      },
+      1, 1024);
+  ASSERT_EQ(courier.send({2, 2}, Buffer(4096), 7, {}), DIST_NET_SUCCESS);
+  courier.poll({}, unsent);
+  EXPECT_EQ(courier.on_outcome(unsent.at(0), DIST_NET_NOT_SENT), DIST_NET_NOT_SENT);
+  EXPECT_FALSE(courier.on_outcome(sent.front(), DIST_NET_UNKNOWN));
+  EXPECT_EQ(courier.on_outcome(7, DIST_NET_DELIVERED), DIST_NET_DELIVERED);
 }
 
 TEST(Calls, OfACallerThatWasAwayFailIfTheHandlerStoppedEarly) {

@@ -59,6 +59,10 @@ class SimulatedLine final : public Line {
   void on_request(Nanos) override {}
   bool bind_shared(std::uint32_t, bool) override { return false; }
   dist_net_error_t transmit(const Address& to, Bytes note, std::uint64_t token) override {
+    if (world_.loses_messages) {
+      if (token != 0) outcomes_.emplace_back(token, DIST_NET_UNKNOWN);
+      return DIST_NET_SUCCESS;
+    }
     constexpr std::array kFaults = {DIST_NET_NOT_SENT, DIST_NET_NO_RECEIVER, DIST_NET_UNKNOWN};
     const std::uint32_t percent = world_.message_faults_percent;
     const bool fails = percent != 0 && world_.prng.below(100) < percent;
@@ -79,6 +83,13 @@ class SimulatedLine final : public Line {
     return program;
   }
 
+  bool is_refused_by_drain(const host::RegistryRequestHeader& header, Bytes body) const {
+    machine::Request request;
+    return own_node() == world_.drained_node && (header.flags & host::kGoesOn) == 0 &&
+           machine::decode(body, machine::kLevelKnown, request) == machine::Status::kOk &&
+           machine::begins_work(request);
+  }
+
   void send_requests() {
     while (const auto request = client_.poll_request(now())) {
       host::RegistryRequestHeader header{};
@@ -90,6 +101,8 @@ class SimulatedLine final : public Line {
         reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
       } else if (header.verb == host::RegistryVerb::kCount) {
         reply(header, host::RegistryOutcome::kDone, {});
+      } else if (is_refused_by_drain(header, body)) {
+        reply(header, host::RegistryOutcome::kDraining, {});
       } else if (const auto number = world_.cluster.submit(
                      own_node(), {.bytes = body,
                                   .consistency = consensus::Consistency{header.consistency},
@@ -111,6 +124,8 @@ class SimulatedLine final : public Line {
         told->bytes.resize(machine::kAnswerHeaderBytes);
         machine::AnswerWriter(told->bytes).finish(one.second.kind, told->answer);
       }
+      if (one.second.kind != Kind::kWatch || told->answer.count > 0)
+        ++world_.answered[one.second.kind];
       reply(one.second.header, told->outcome, told->bytes);
       return true;
     });

@@ -46,6 +46,10 @@ class World {
   std::map<Kind, std::uint64_t> requests;    // that all agents have sent
   bool names_programs = false;               // as a real node does, so that leases have a holder
   std::uint32_t message_faults_percent = 0;  // as when links break and nodes restart
+  bool loses_messages = false;               // all, with an unknown outcome
+  std::uint16_t drained_node = 0;            // it refuses new work
+  // The nodes' answers to agents, by kind of request. A watch counts only if it has an event.
+  std::map<Kind, std::size_t> answered;
 
  private:
   friend class SimulatedLine;
