@@ -432,7 +432,8 @@ dist_agent_error_t list_streams(Agent& agent, std::string from, const std::strin
                                 const std::function<void(const machine::StreamItem&)>& visit);
 
 // terms.cc
-dist_agent_error_t lead(Agent& agent, const std::string& name, Nanos deadline, Term& term);
+void begin_lead(Agent& agent, const std::string& name, Nanos deadline, SourceOut source);
+dist_agent_error_t await_lead(Source& source, Term& term);
 bool is_lost(Term& term);
 dist_agent_error_t put_while_leading(Term& term, Bytes key, Bytes value, Nanos deadline);
 void resign(const Term& term);

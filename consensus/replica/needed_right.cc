@@ -53,8 +53,11 @@ class Asker {
     return !key.starts_with(kAgentKeys) && !key.starts_with(kOwnerKeys);
   }
 
-  // Also after the right to serve or follow was taken away. The agent's name is the second word.
+  // Also after the right to serve or follow was taken away. The agent's name is the second word,
+  // or the last of a waiter for the lead.
   bool may_withdraw(std::string_view key) const {
+    if (key.starts_with(kAgentLeaders) && key.contains(' '))
+      return permit_.may_be(key.substr(key.rfind(' ') + 1));
     if (!key.starts_with(kAgentServices) && !key.starts_with(kAgentPatterns)) return false;
     key.remove_prefix(key.find(' ') + 1);
     return permit_.may_be(key.substr(0, key.find(' ')));

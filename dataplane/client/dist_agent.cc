@@ -387,12 +387,30 @@ dist_agent_error_t dist_agent_list_agents(dist_agent_t* agent, int64_t timeout_m
 
 dist_agent_error_t dist_agent_lead(dist_agent_t* agent, const char* name, int64_t timeout_ms,
                                    dist_agent_term_t** term) {
-  return with_agent(agent_of(agent), [&](Agent& self) {
+  if (term == nullptr) return without_exceptions(null_pointer);
+  *term = nullptr;
+  dist_agent_source_t* candidacy = nullptr;
+  dist_agent_error_t error = dist_agent_begin_lead(agent, name, timeout_ms, &candidacy);
+  if (error == DIST_AGENT_OK) error = dist_agent_await_lead(candidacy, term);
+  dist_agent_source_close(candidacy);
+  return error;
+}
+
+dist_agent_error_t dist_agent_begin_lead(dist_agent_t* agent, const char* name, int64_t timeout_ms,
+                                         dist_agent_source_t** candidacy) {
+  return make_source(agent, candidacy, [&](Agent& self, SourceOut out) {
+    if (const auto error = check_name(name)) return error;
+    begin_lead(self, name, deadline_in(timeout_ms), out);
+    return DIST_AGENT_OK;
+  });
+}
+
+dist_agent_error_t dist_agent_await_lead(dist_agent_source_t* candidacy, dist_agent_term_t** term) {
+  return with_agent(agent_of(candidacy), [&](Agent&) {
     if (term == nullptr) return null_pointer();
     *term = nullptr;
-    if (const auto error = check_name(name)) return error;
     auto made = std::make_unique<dist_agent_term>();
-    if (const auto error = lead(self, name, deadline_in(timeout_ms), *made)) return error;
+    if (const auto error = await_lead(*candidacy->source, *made)) return error;
     *term = made.release();
     return DIST_AGENT_OK;
   });

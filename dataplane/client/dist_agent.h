@@ -573,9 +573,17 @@ DIST_NET_API dist_agent_error_t dist_agent_list_agents(
 
 /* ---- Leaders -------------------------------------------------------------------------------- */
 
-/* Waits until the agent holds the name. It does so until it resigns or its lease ends. */
+/* Waits until the agent holds the name. It does so until it resigns or its lease ends. Waiters get
+ * the name in the order in which they asked. */
 DIST_NET_API dist_agent_error_t dist_agent_lead(dist_agent_t* agent, const char* name,
                                                 int64_t timeout_ms, dist_agent_term_t** term);
+/* The same in two steps, for a wait that can be cancelled. The first does not wait. Stopping or
+ * closing `candidacy` leaves the queue, but does not end a term that the second has returned. */
+DIST_NET_API dist_agent_error_t dist_agent_begin_lead(dist_agent_t* agent, const char* name,
+                                                      int64_t timeout_ms,
+                                                      dist_agent_source_t** candidacy);
+DIST_NET_API dist_agent_error_t dist_agent_await_lead(dist_agent_source_t* candidacy,
+                                                      dist_agent_term_t** term);
 /* True from the moment when another agent could lead, and then for good. */
 DIST_NET_API bool dist_agent_term_lost(dist_agent_term_t* term);
 /* Higher than that of each earlier term of the name. */

@@ -136,28 +136,33 @@ async def test_a_map_gives_results_before_its_slow_generator_ends(_: harness.Sce
 
 
 @with_agents
-async def test_cancelled_leads_share_a_thread(_: harness.Scene, me: AsyncAgent,
-                                              rival: AsyncAgent) -> None:
+async def test_a_cancelled_lead_leaves_the_queue(_: harness.Scene, me: AsyncAgent,
+                                                 rival: AsyncAgent) -> None:
     async def cancel_a_lead() -> None:
         task = asyncio.ensure_future(rival.lead("chair"))
         assert not (await asyncio.wait([task], timeout=0.002))[0]
         task.cancel()
         await asyncio.wait([task])
 
+    async def until_waiters(count: int) -> None:
+        def has_them() -> bool:
+            return len(list(me.blocking.keys.items("ringroad/leaders/chair "))) == count
+        await asyncio.to_thread(harness.wait, has_them, LONG, f"{count} waiters")
+
     async with me.lead("chair"):
         threads = threading.active_count()
         for _ in range(100):
             await cancel_a_lead()
-        assert threading.active_count() < threads + 5
+        assert threading.active_count() < threads + 50
         for timeout in (0, 1):
             await raises(rival.lead("chair", timeout), ringroad.TimedOut, "another agent leads")
-        waiting = asyncio.ensure_future(rival.lead("chair", LONG))
-        await asyncio.sleep(0.01)
-    await (await waiting).close()
-    async with me.lead("chair", LONG):
-        await cancel_a_lead()
-    for agent in (me, rival, me):  # the thread that no task waits for resigns
-        await (await agent.lead("chair", LONG)).close()
+        await until_waiters(0)
+        waiting = []
+        for agent in (me, rival, me):
+            waiting.append(asyncio.ensure_future(agent.lead("chair", LONG)))
+            await until_waiters(len(waiting))
+    for task in waiting:
+        await (await task).close()
 
 
 if __name__ == "__main__":

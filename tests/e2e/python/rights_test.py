@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A node holds a program of another user to /rights, and reloads them while that one runs."""
+import concurrent.futures
 import contextlib
 import grp
 import json
@@ -211,6 +212,21 @@ def test_a_running_agent_loses_and_regains_rights(scene):
     apply(cluster)
     harness.wait(lambda: services() == ["extra"], LONG, "the service to return")
     assert guest.call("open", "again", LONG) == b"again"
+
+
+def test_a_waiter_that_loses_its_right_to_lead_holds_up_nobody(scene: harness.Scene) -> None:
+    cluster = start(scene)
+    apply(cluster, RULE | {"serve": ["guest", "chair"]})
+    root = attach(scene, ringroad.Agent, "root")
+    with as_nobody():
+        guest = attach(scene, ringroad.Agent, "guest")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with root.lead("chair", LONG):
+            denial = pool.submit(is_denied, guest.lead, "chair")
+            harness.wait(lambda: list(root.keys.items("ringroad/leaders/chair ")), LONG, "a waiter")
+            apply(cluster, RULE)
+        assert denial.result()
+    root.lead("chair", LONG).close()
 
 
 def test_a_follower_that_loses_its_right_hears_nothing_next_to_one_that_has_it(scene):

@@ -46,6 +46,13 @@ TEST(Rights, NamesServicesAndLeadersNeedTheRightToServe) {
   EXPECT_FALSE(may(erase_range("ringroad/agents/name/a", "ringroad/agents/name/b")));
 }
 
+TEST(Rights, AWaiterLeavesTheQueueOfANameThatItMayNoLongerLead) {
+  EXPECT_TRUE(may(put("ringroad/leaders/jobs.a ff jobs.b", "")));
+  EXPECT_FALSE(may(put("ringroad/leaders/printer ff jobs.b", "")));
+  EXPECT_TRUE(may(erase("ringroad/leaders/printer ff jobs.b")));
+  EXPECT_FALSE(may(erase("ringroad/leaders/printer ff other")));
+}
+
 TEST(Rights, EachUseOfAStreamNeedsItsOwn) {
   const std::vector<std::string> entry = {entry_of("")};
   EXPECT_TRUE(may(publish("t/news.a", entry)) && may(declare("t/news.a")));

@@ -3,7 +3,7 @@
 agent.py        a program with a name: calls, jobs, topics, inboxes, leaders and presence
 queues.py       its methods for jobs
 keys.py         its registry
-async_agent.py  the same for asyncio; async_keys.py for the registry, candidates.py for lead()
+async_agent.py  the same for asyncio; async_keys.py for the registry
 infos.py        what it reports of agents, streams and jobs
 sources.py      what it reads: events, letters and presence; also calls.py and results.py
 writes.py       what it writes: events, jobs and letters

@@ -338,10 +338,22 @@ class Agent(Queues):
             timeout_ms(timeout)))
 
     def lead(self, name: str, timeout: float | None = None) -> Term:
-        """Waits until this agent holds the name. It does so until it resigns or its lease ends."""
+        """Waits until this agent holds the name. It does so until it resigns or its lease ends.
+        Waiters get the name in the order in which they asked."""
+        return run(self._lead(THREAD, name, timeout))
+
+    async def _lead(self, waiter: Waiter, name: str, timeout: float | None) -> Term:
         library = self._library
-        return Term(self._handle.make("term", library.dist_agent_resign, library.dist_agent_lead,
-                                      name_of(name), timeout_ms(timeout)), self.keys)
+        candidacy = self._handle.source("candidacy", library.dist_agent_begin_lead, name_of(name),
+                                        timeout_ms(timeout))
+
+        def wait() -> Handle:
+            with candidacy as pointer:
+                return Handle("term", library.dist_agent_resign, self._handle).fill(
+                    library.dist_agent_await_lead, pointer)
+
+        with contextlib.closing(candidacy):
+            return Term(await waiter.call_long(wait, Handle.close), self.keys)
 
 
 class Topic:

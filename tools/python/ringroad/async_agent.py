@@ -19,7 +19,6 @@ from ringroad.agent import Agent, Term, Topic
 from ringroad.arguments import TIMEOUT, Data, Since, deadline_in, write_of
 from ringroad.async_keys import AsyncKeys
 from ringroad.attachment import Owned
-from ringroad.candidates import Candidates
 from ringroad.dispatcher import AsyncHandler, Dispatcher
 from ringroad.results import KEY_WINDOW, JobResult
 from ringroad.serving import Service
@@ -194,7 +193,7 @@ class AsyncAgent(Twin[Agent]):
 
     def __init__(self, name: str | None = None, node: int = 0, **options: typing.Any) -> None:
         self._open = functools.partial(Agent, name, node, **options)
-        self._waiter, self._candidates = TaskWaiter(_POOL_THREADS), Candidates()
+        self._waiter = TaskWaiter(_POOL_THREADS)
 
     async def __aenter__(self) -> AsyncAgent:
         if "blocking" not in vars(self):
@@ -297,8 +296,8 @@ class AsyncAgent(Twin[Agent]):
         return await self._topic(topic).publish_if_last(last, event, timeout)
 
     def lead(self, name: str, timeout: float | None = None) -> Opening[AsyncTerm]:
-        """As Agent.lead()."""
-        return Opening(lambda: self._candidates.lead(self.blocking, name, timeout), AsyncTerm,
+        """As Agent.lead(). A cancelled task leaves the queue."""
+        return Opening(lambda: self.blocking._lead(self._waiter, name, timeout), AsyncTerm,
                        self._waiter)
 
     def _topic(self, name: str) -> AsyncTopic:
