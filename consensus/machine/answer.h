@@ -34,6 +34,8 @@
 //   list queues    queues (job_items.h)
 //   await ends     ids, as positions
 //   await revocation  none; `value` is the queue's timeout in ns, and `next` the applied index
+//   await streams  streams; a removed one has only its name. `next` is the position to go on from,
+//                  also with kCompacted, after which the reader has to list the streams
 #pragma once
 
 #include "consensus/machine/request.h"

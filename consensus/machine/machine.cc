@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "consensus/machine/key_mirror.h"
+#include "consensus/machine/renewal_item.h"
 #include "consensus/machine/routes.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
@@ -57,6 +58,7 @@ Answer Machine::apply(Index index, Term term, Bytes payload) {
     if (streams.has_buckets() || !streams.news().keys.empty()) mirror_keys(*state_, events);
     if (state_->registry.history().events().last() != events)
       state_->registry.limit_history(events_bytes);
+    stream_changes_.note(streams.news(), index, answer.status == Status::kNoRoom);
   }
   state_->applied = index;
   if (!answer.repeated) answer.revision = revision();
@@ -115,6 +117,12 @@ Answer Machine::execute_once(const Request& request, Index index) {
       return registry.grant(LeaseId{state_->cluster.number_base + index.value}, request.time);
     case Kind::kKeepLease:
       return registry.keep(request.lease);
+    case Kind::kKeepLeases:
+      for_each_item<RenewalItem>(request.value, [&](const RenewalItem& renewal) {
+        (void)registry.keep(renewal.lease);
+        return true;
+      });
+      return {};
     case Kind::kRevokeLease:
       return registry.revoke(request.lease);
     case Kind::kAppend:

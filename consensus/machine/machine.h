@@ -27,6 +27,7 @@
 
 #include "consensus/machine/readings.h"
 #include "consensus/machine/state.h"
+#include "consensus/machine/stream_changes.h"
 
 namespace ringroad::machine {
 
@@ -37,7 +38,7 @@ class Machine {
       : known_(known), state_(std::make_unique<State>(limits)) {}
   // From a snapshot.
   explicit Machine(std::unique_ptr<State> state, Level known = kLevelKnown)
-      : known_(known), state_(std::move(state)) {}
+      : known_(known), state_(std::move(state)), stream_changes_(state_->applied) {}
 
   // Applies an entry. Without payload it is Raft's own and does nothing.
   // Invariant: it is the one after applied(), or the machine is halted.
@@ -97,6 +98,7 @@ class Machine {
   bool is_halted_ = false, has_backlog_ = false;
   std::unique_ptr<State> state_;
   Readings readings_;
+  StreamChanges stream_changes_;
 };
 
 }  // namespace ringroad::machine

@@ -1,7 +1,7 @@
 # One unit, so that each B-tree is compiled once. Tests compile it again with planted bugs.
 consensus_machine_sources = files('answer.cc', 'cluster_record.cc', 'downtime.cc', 'entries.cc',
   'entry_index.cc', 'groups.cc', 'history.cc', 'index_queries.cc', 'key_mirror.cc',
-  'key_versions.cc', 'routes.cc', 'streams_followers.cc',
+  'key_versions.cc', 'routes.cc', 'stream_changes.cc', 'streams_followers.cc',
   'level2_queue.cc', 'machine.cc', 'memory.cc', 'queries.cc', 'queue.cc', 'readings.cc',
   'registry.cc', 'request.cc', 'retention.cc', 'sessions.cc', 'shares.cc', 'snapshot.cc',
   'snapshot_reader.cc', 'stream_tables.cc', 'streams.cc', 'streams_clock.cc', 'streams_index.cc',

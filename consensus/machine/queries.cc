@@ -194,20 +194,25 @@ Capture capture_of(const Streams& streams, Bytes topic) {
 }
 
 // Without items: they are on the disk. It says where they begin, and how many to read.
+// No further entry may come behind a submitter's last results. So `more` without entries ends its
+// wait, and says that they were dropped.
 Result read_stream(const Streams& streams, const Request& request) {
   const Stream* const stream = streams.find_for(request);
   const std::uint32_t missed = streams.missed_in_removed(request);
+  const bool is_of_results = text_in(request.key).starts_with("r/");
   if (stream == nullptr) {
     const auto skip =
         request.after != 0 ? missed : static_cast<std::uint32_t>(capture_of(streams, request.key));
-    return {.answer = {}, .next = {request.position.value, skip}};
+    return {.answer = {.more = is_of_results}, .next = {request.position.value, skip}};
   }
   const bool is_other =
       request.revision.value == 0 && request.after != 0 && request.after != stream->id.value;
   const auto [from, last] = streams.kept_from(*stream, is_other ? 0 : request.position.value);
   const std::uint64_t kept = last + 1 - std::min(from, last + 1);
   const auto count = std::min<std::uint64_t>(kept, bounded(request.limit));
-  return {.answer = {.count = static_cast<std::uint32_t>(count), .value = stream->id.value},
+  return {.answer = {.more = is_of_results && count == 0 && from > request.position.value,
+                     .count = static_cast<std::uint32_t>(count),
+                     .value = stream->id.value},
           .next = {from, missed}};
 }
 
@@ -299,6 +304,21 @@ Answer list_streams(const State& state, const Request& request, AnswerWriter& ou
     if (!out.add(item_of(name, at->second, state.streams.tables(), state.clock))) return cut(out);
   }
   return {};
+}
+
+// A position that lies ahead is from a member that has applied more, or from another history.
+Result await_streams(const State& state, const StreamChanges& changes, const Request& request,
+                     AnswerWriter& out) {
+  const Index from{request.position.value}, future = next(state.applied);
+  const auto add = [&](Bytes name) {
+    const Stream* const stream = state.streams.find(name);
+    return out.add(stream == nullptr ? StreamItem{.name = name}
+                                     : item_of(name, *stream, state.streams.tables(), state.clock));
+  };
+  const bool is_whole =
+      changes.reaches(from) && from <= future && changes.for_each(request, state.work(), add);
+  return {.answer = {.status = is_whole ? Status::kOk : Status::kCompacted},
+          .next = {future.value}};
 }
 
 Result list_queues(const State& state, const Request& request, AnswerWriter& out) {
@@ -406,7 +426,9 @@ std::size_t Machine::answer_query(Bytes bytes, std::span<std::byte> to) {
     if (request.kind == Kind::kReadAll) return readings_.answer(*state_, request, to);
     if (request.kind == Kind::kRange)
       return out.finish(request.kind, list_keys(*state_, request, out));
-    result = answer_to(*state_, request, out);
+    result = request.kind == Kind::kAwaitStreams
+                 ? await_streams(*state_, stream_changes_, request, out)
+                 : answer_to(*state_, request, out);
   }
   result.answer.revision = revision();
   return out.finish(request.kind, result.answer, result.next);

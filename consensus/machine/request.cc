@@ -5,6 +5,7 @@
 #include "consensus/machine/absences.h"
 #include "consensus/machine/downtime.h"
 #include "consensus/machine/index_items.h"
+#include "consensus/machine/renewal_item.h"
 #include "dataplane/base/coder.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/base/text_bytes.h"
@@ -18,6 +19,7 @@ std::uint16_t flags_of(Kind kind, Level level) {
   switch (kind) {
     case Kind::kDelete:
     case Kind::kWatch:
+    case Kind::kAwaitStreams:
       return kOfRange;
     case Kind::kCompareAndSwap:
       return kIfRevision | kIfValue | kIfAbsent | kThenDelete;
@@ -44,7 +46,7 @@ std::uint16_t flags_of(Kind kind, Level level) {
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 52) || (kind >= 64 && kind <= 87);
+  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 53) || (kind >= 64 && kind <= 88);
 }
 
 template <typename C, typename R>
@@ -189,6 +191,7 @@ bool session_makes_sense(const Request& r) {
     case Kind::kLimitState:
     case Kind::kBury:
     case Kind::kReportClock:
+    case Kind::kKeepLeases:
       return r.session == kNoClient && r.number.value == 0 && r.answered.value == 0;
     case Kind::kKeepSession:
     case Kind::kCloseSession:
@@ -306,6 +309,9 @@ bool cluster_body_makes_sense(const Request& r) {
   }
   if (r.kind == Kind::kListStreams || r.kind == Kind::kListQueues) return uses(0, kEnd | kLimit);
   if (r.kind == Kind::kListLosses) return uses(0, 0);
+  if (r.kind == Kind::kKeepLeases)
+    return r.key.empty() && uses(kValue, 0) && is_row<RenewalItem>(r.value, kRenewalsMax);
+  if (r.kind == Kind::kAwaitStreams) return uses(0, kAt) && (!r.has(kOfRange) || r.key.size() > 2);
   if (r.kind == Kind::kBackUp) return r.key.empty() && (uses(0, 0) || uses(kId | kAt, 0));
   if (r.kind == Kind::kPutWhile) return !r.key.empty() && uses(kEnd | kRevision, kValue);
   if (r.key.empty() || r.key.size() > kStreamNameBytesMax || r.end.size() > kFollowerNameBytesMax) {

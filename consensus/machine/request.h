@@ -112,6 +112,10 @@
 //                  existing stream gets its index as before level 8, without a creator
 //   erase          with kFromFiles: each member also rewrites the files that have the entries
 //   list streams   with kOfAgents: without those that have only the subjects of a declaration
+//   keep leases    value: renewals (renewal_item.h). A member renews the leases of its agents
+//   await streams  those that the log's entries from `position` on have changed: the stream `key`,
+//                  or without one, all. With kOfRange: those that match the pattern `key`, and
+//                  were made, appended to or removed
 //
 // It also ends each job by one command (streams_results.cc), and has the verdicts from kAhead on:
 //
@@ -196,6 +200,7 @@ enum class Kind : std::uint8_t {
   kDeleteLetter = 50,
   kHoldLeases = 51,
   kBuryJob = 52,
+  kKeepLeases = 53,
   kGet = 64,
   kRange = 65,
   kWatch = 66,
@@ -220,9 +225,11 @@ enum class Kind : std::uint8_t {
   kListQueues = 85,
   kAwaitEnds = 86,
   kAwaitRevocation = 87,
+  kAwaitStreams = 88,
 };
 constexpr Level level_of(Kind kind) {
-  if (kind == Kind::kBuryJob) return kLevelKnown;
+  if (kind == Kind::kBuryJob || kind == Kind::kKeepLeases || kind == Kind::kAwaitStreams)
+    return kLevelKnown;
   if (kind == Kind::kLimitState || kind == Kind::kShortenKeyWindow) return kLevelBounds;
   if ((kind >= Kind::kBury && kind < Kind::kGet) || kind >= Kind::kListQueues) return kLevelResults;
   if (kind == Kind::kJumpRevision) return kLevelHistory;
@@ -243,7 +250,8 @@ constexpr bool adds_entries(Kind kind) { return kind == Kind::kPublish || kind =
 // Proposed by the leader and the operator, never on a client's behalf: the node that takes requests
 // from clients lets none of these in.
 constexpr bool is_internal(Kind kind) {
-  return kind >= Kind::kAdvanceClock && kind < Kind::kShortenKeyWindow;
+  return (kind >= Kind::kAdvanceClock && kind < Kind::kShortenKeyWindow) ||
+         kind == Kind::kKeepLeases;
 }
 
 // Exactly one of the first three in a compare and swap.
@@ -252,7 +260,7 @@ enum Flag : std::uint16_t {
   kIfValue = 2,       // its value is `expected`
   kIfAbsent = 4,      // it is not there
   kThenDelete = 8,    // in place of the new value; not with kIfAbsent
-  kOfRange = 16,      // delete, watch: all of [key, end); seek: all topics that match
+  kOfRange = 16,      // delete, watch: all of [key, end); seek, await streams: a pattern
   kKeysOnly = 32,     // range: without values
   kNextPage = 64,     // read all
   kBackwards = 128,   // find entry

@@ -191,6 +191,7 @@ struct StreamNews {
 
   std::vector<Appended> appended;
   std::vector<Changed> changed;
+  std::vector<Blob> made_or_renamed;  // the second by their former names
   std::vector<Deleted> deleted;
   std::vector<Deleted> erased;  // no file may keep the payloads of those that have gone
   std::vector<KeyWrite> keys;

@@ -266,6 +266,7 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   count(1, name, pieces);
   names_.erase(pieces.id);
   if (tables_.has_rows(pieces.id)) removed_.insert(pieces.id);
+  news_.made_or_renamed.push_back(from->first);
   map_.erase(from);
   enter(name, pieces);
   news_.changed.push_back({name, pieces.id, pieces.first});
@@ -436,6 +437,7 @@ Streams::Map::Iterator Streams::find_or_make(Bytes name, const Keep& keep, Index
   made.is_dead_letters = text_in(name).starts_with("d/");
   if (!enter_followers(name, made)) return map_.end();
   at = map_.insert(at, Blob(name), std::move(made));
+  news_.made_or_renamed.push_back(at->first);
   names_[at->second.id] = at->first;
   enter(at->first, at->second);
   count(1, at->first, at->second);

@@ -97,6 +97,7 @@ class Streams {
   void forget_news() {
     news_.appended.clear();
     news_.changed.clear();
+    news_.made_or_renamed.clear();
     news_.deleted.clear();
     news_.erased.clear();
     news_.revoked.clear();
