@@ -34,6 +34,8 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("grant a lease, ", request.time.count / 1'000'000, " ms");
     case machine::Kind::kKeepLease:
       return absl::StrCat("keep lease ", request.lease.value);
+    case machine::Kind::kKeepLeases:
+      return absl::StrCat("keep leases", value);
     case machine::Kind::kRevokeLease:
       return absl::StrCat("revoke lease ", request.lease.value);
     case machine::Kind::kOpenSession:

@@ -205,6 +205,10 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kListStreams:
     case Kind::kListQueues:
       return !reaches(request, "r/") && !reaches(request, machine::kStagedPrefix);
+    case Kind::kAwaitStreams: {  // it tells no more than a list does
+      const std::string_view kind = text_in(request.key).substr(0, 2);
+      return !kind.empty() && kind != "r/" && kind != machine::kStagedPrefix;
+    }
     case Kind::kAcceptLosses:
     case Kind::kListLosses:
     case Kind::kBackUp:

@@ -158,6 +158,7 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   maybe_order_digest();
   maybe_probe(all_members().contains(self()));
   repeat_lost_requests();
+  share_renewals();
   const bool is_settling = awaits_downtime();
   // Leases and sessions do not count downtime, so their renewals need not wait for it.
   work += is_settling ? propose_from(to_renew_) : propose_requests();
@@ -231,6 +232,7 @@ Nanos RaftReplica::next_deadline() const {
       timeout() == config_.raft.election_timeout ? kNever : now_ + config_.raft.heartbeat_interval;
   const Nanos deadline = std::min({raft_->next_deadline(), look_at, own_deadline(!changes_.empty()),
                                    hashing_ != nullptr ? hash_at_ : kNever,
+                                   may_propose() ? shared_renewals_.due_at : kNever,
                                    has_clock_backlog() ? now_ + kBacklogInterval / 4 : kNever});
   const bool gathers = jobs_ >= kJobs / 2 && can_take_ready() && raft_->has_ready();
   return gathers ? std::min(deadline, next_ready_at()) : deadline;

@@ -4,7 +4,7 @@
 // raft_snapshots.cc, raft_memory.cc (the bound of the log, and who has enough memory to join),
 // raft_members.cc (members, and who should lead), raft_levels.cc (when the level rises),
 // raft_history.cc (one history, and digests), raft_time.cc (downtime and planned restarts),
-// raft_renewals.cc (the leader confirms renewals), raft_zones.cc (the members' zones).
+// raft_renewals.cc (shared and confirmed renewals), raft_zones.cc (the members' zones).
 #pragma once
 
 #include "consensus/core/codec.h"
@@ -155,6 +155,9 @@ class RaftReplica final : public Replica {
   void report_absences();
 
   // raft_renewals.cc
+  void share_renewals();
+  bool propose_renewals(std::span<const RequestSlot> slots);
+  void note_shared_renewals(const Envelope& envelope, machine::Bytes renewals);
   void note_renewal(const raft::Entry& entry, const machine::Answer& result);
   void confirm_renewals();
   void on_renewed(machine::Bytes items);
@@ -255,6 +258,10 @@ class RaftReplica final : public Replica {
   Nanos repeat_lost_at_;
   std::array<Sequel, kJobs> sequels_;
   std::map<NodeId, std::vector<std::byte>> to_confirm_;  // leader: the renewals of this pass
+  struct {
+    std::vector<RequestSlot> waiting;
+    Nanos proposed_at, due_at = kNever;
+  } shared_renewals_;
 
   bool is_damaged_ = false;  // the latest snapshot: another one takes its place at once
   std::uint64_t bytes_since_snapshot_ = 0;  // applied

@@ -272,6 +272,7 @@ class Replica {
   // replica_programs.cc
   void wait_for_change(RequestSlot slot);
   void move_on(Request& request, machine::Revision from);
+  void move_on(Request& request, Index from);
   void stop_waiting(RequestSlot slot);
   std::uint32_t answer_watches();
   void hold(Request& waiting, machine::Request& decoded);
@@ -284,6 +285,7 @@ class Replica {
   // replica_requests.cc
   std::uint32_t propose_requests();
   std::uint32_t propose_from(std::deque<RequestSlot>& queue);
+  void mark_proposed(Request& request);
   std::deque<RequestSlot>& queue_for(const Request& request) {
     return is_renewal(request.kind) ? to_renew_ : to_propose_;
   }
@@ -345,9 +347,10 @@ class Replica {
   static std::uint64_t token_of(RequestSlot slot) {
     return std::uint64_t{slot.generation} << 32 | slot.index;
   }
-  static RequestSlot slot_of(const stream::Read& read) {
-    return {static_cast<std::uint32_t>(read.token), static_cast<std::uint32_t>(read.token >> 32)};
+  static RequestSlot slot_of(std::uint64_t token) {
+    return {static_cast<std::uint32_t>(token), static_cast<std::uint32_t>(token >> 32)};
   }
+  static RequestSlot slot_of(const stream::Read& read) { return slot_of(read.token); }
   void record_loss(const machine::Request& loss);
   void submit_of_streams(RequestSlot slot, const machine::Request& request);
   void refuse(RequestSlot slot, machine::Answer result, const std::string& reason);

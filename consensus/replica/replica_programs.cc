@@ -51,6 +51,14 @@ void Replica::move_on(Request& request, machine::Revision from) {
   machine::encode(watch, request.bytes());
 }
 
+// Likewise for changes of streams, which the machine may have forgotten by the time one comes.
+void Replica::move_on(Request& request, Index from) {
+  if (request.kind != machine::Kind::kAwaitStreams) return;
+  machine::Request await = request.decoded();
+  await.position = machine::LogPosition{from.value};
+  machine::encode(await, request.bytes());
+}
+
 std::uint32_t Replica::answer_watches() {
   const machine::Revision revision = machine_->revision();
   const machine::LogPosition log_last = machine_->log_last();

@@ -148,10 +148,7 @@ std::uint32_t Replica::propose_from(std::deque<RequestSlot>& queue) {
                {});
         continue;
       }
-      request->state = Request::State::kProposed;
-      request->was_proposed = true;
-      request->proposed_at = now_;
-      has_proposed_ = true;
+      mark_proposed(*request);
       ++proposed;
     }
     queue.erase(queue.begin(), end);
@@ -159,6 +156,13 @@ std::uint32_t Replica::propose_from(std::deque<RequestSlot>& queue) {
   }
   counts_.proposals_sent += proposed;
   return proposed;
+}
+
+void Replica::mark_proposed(Request& request) {
+  request.state = Request::State::kProposed;
+  request.was_proposed = true;
+  request.proposed_at = now_;
+  has_proposed_ = true;
 }
 
 // May stop the replica.
@@ -409,6 +413,7 @@ std::uint32_t Replica::expire() {
   // This looks at every request. Thousands of watches make it rarer, so that it costs no more.
   const auto thousands = static_cast<std::int64_t>(watches_.size() / 1'000);
   if (requests_.size() == 0 || now_ - expired_at_ < kExpireInterval * (1 + thousands)) return 0;
+  if (requests_.size() == watches_.size() && now_ < first_deadline_) return 0;
   expired_at_ = now_;
   first_deadline_ = kNever;
   const Nanos again = repeat_timeout(0);
@@ -435,6 +440,7 @@ std::uint32_t Replica::expire() {
       if (is_waiting) {
         stop_waiting(*slot);
         move_on(request, next(watched_revision_));
+        move_on(request, next(machine_->applied()));
         request.waits = false;
         (void)answer_query(*slot);
       } else if (!abandon(*slot)) {

@@ -48,6 +48,8 @@ void Replica::take_stream_news() {
   keeper_.on_news(news, machine_->applied());
   const std::size_t known = streams_woken_.size();
   for (const auto& one : news.changed) watches_.take_of_stream(one.name.bytes(), streams_woken_);
+  for (const RequestSlot slot : std::span(streams_woken_).subspan(known))
+    move_on(requests_.at(slot), machine_->applied());
   watches_.revocations.on_news(news, machine_->applied(), streams_woken_);
   wake_from(known);
 }

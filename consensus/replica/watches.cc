@@ -4,7 +4,9 @@
 #include <iterator>
 #include <optional>
 
+#include "consensus/machine/stream_changes.h"
 #include "dataplane/base/check.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::consensus {
 
@@ -35,6 +37,7 @@ bool is_of_stream(const machine::Request& request) {
 }  // namespace
 
 bool Watches::Watch::has(Bytes key) const {
+  if (is_of_changes) return machine::is_awaited_stream(first, is_range, key);
   if (!is_range) return machine::same_bytes(key, first);
   return machine::compare_bytes(key, first) >= 0 &&
          (end.empty() || machine::compare_bytes(key, end) < 0);
@@ -42,52 +45,65 @@ bool Watches::Watch::has(Bytes key) const {
 
 Watches::Watch Watches::watch_of(RequestSlot slot, const machine::Request& request) {
   const bool is_range = request.has(machine::kOfRange);
-  const Bytes common = is_range ? common_of_range(request.key, request.end) : request.key;
+  const bool is_of_changes = request.kind == machine::Kind::kAwaitStreams;
+  const Bytes common = !is_range ? request.key
+                       : is_of_changes
+                           ? request.key.first(std::min(request.key.size(),
+                                                        text_in(request.key).find_first_of("*>")))
+                           : common_of_range(request.key, request.end);
   return {.common = common,
           .slot = slot,
           .first = request.key,
           .end = request.end,
-          .is_range = is_range};
+          .is_range = is_range,
+          .is_of_changes = is_of_changes};
+}
+
+Watches::Set& Watches::set_of(const machine::Request& request) {
+  if (request.kind == machine::Kind::kAwaitStreams) return changes_;
+  return is_of_stream(request) ? streams_ : watches_;
 }
 
 void Watches::add(RequestSlot slot, const machine::Request& request) {
   if (request.kind == machine::Kind::kAwaitRevocation) return revocations.add(slot, request);
-  auto& by_key = is_of_stream(request) ? streams_ : watches_;
   const bool is_new = request.kind == machine::Kind::kReadLog
                           ? readers_.insert({request.position, slot}).second
-                          : by_key.insert(watch_of(slot, request)).second;
+                          : set_of(request).insert(watch_of(slot, request)).second;
   RR_CHECK(is_new);
 }
 
 void Watches::remove(RequestSlot slot, const machine::Request& request) {
   if (request.kind == machine::Kind::kAwaitRevocation) return revocations.remove(slot, request);
   if (workers.remove(slot, request)) return;
-  auto& by_key = is_of_stream(request) ? streams_ : watches_;
   const std::size_t removed = request.kind == machine::Kind::kReadLog
                                   ? readers_.erase({request.position, slot})
-                                  : by_key.erase(watch_of(slot, request));
+                                  : set_of(request).erase(watch_of(slot, request));
   RR_CHECK(removed == 1);
 }
 
 // Goes from the longest beginning of the key to the shortest. If the entry before a beginning is
 // none itself, only what both have in common can still be one.
-void Watches::take_of_key(Bytes key, std::vector<RequestSlot>& out) {
+void Watches::take_from(Set& watches, Bytes key, std::vector<RequestSlot>& out) {
   for (std::optional<Bytes> beginning = key; beginning;) {
     const Bytes common = *beginning;
-    auto at = common.empty() ? watches_.begin() : watches_.lower_bound(Watch{.common = common});
+    auto at = common.empty() ? watches.begin() : watches.lower_bound(Watch{.common = common});
     beginning.reset();
-    if (at != watches_.begin()) {
+    if (at != watches.begin()) {
       beginning = common.first(common_length(std::prev(at)->common, common));
     }
-    while (at != watches_.end() && machine::same_bytes(at->common, common)) {
+    while (at != watches.end() && machine::same_bytes(at->common, common)) {
       if (at->has(key)) {
         out.push_back(at->slot);
-        at = watches_.erase(at);
+        at = watches.erase(at);
       } else {
         ++at;
       }
     }
   }
+}
+
+void Watches::take_of_key(Bytes key, std::vector<RequestSlot>& out) {
+  take_from(watches_, key, out);
 }
 
 void Watches::take_of_log(machine::LogPosition last, std::vector<RequestSlot>& out) {
@@ -98,13 +114,16 @@ void Watches::take_of_log(machine::LogPosition last, std::vector<RequestSlot>& o
 }
 
 void Watches::take_of_stream(Bytes name, std::vector<RequestSlot>& out) {
+  if (!changes_.empty()) take_from(changes_, name, out);
   auto at = streams_.lower_bound(Watch{.common = name});
   for (; at != streams_.end() && at->has(name); at = streams_.erase(at)) out.push_back(at->slot);
 }
 
 void Watches::take_of_streams(std::vector<RequestSlot>& out) {
-  for (const Watch& watch : streams_) out.push_back(watch.slot);
-  streams_.clear();
+  for (Set* const watches : {&streams_, &changes_}) {
+    for (const Watch& watch : *watches) out.push_back(watch.slot);
+    watches->clear();
+  }
 }
 
 void Watches::take_all(std::vector<RequestSlot>& out) {

@@ -37,7 +37,7 @@ class Watches {
   void take_of_streams(std::vector<RequestSlot>& out);
 
   std::size_t size() const {
-    return watches_.size() + readers_.size() + streams_.size() + workers.size() +
+    return watches_.size() + readers_.size() + streams_.size() + changes_.size() + workers.size() +
            revocations.size();
   }
 
@@ -50,6 +50,7 @@ class Watches {
     RequestSlot slot;
     machine::Bytes first, end;  // of a range; an empty end is none
     bool is_range = false;
+    bool is_of_changes = false;  // `await streams`: a range is a pattern
 
     bool has(machine::Bytes key) const;
   };
@@ -67,9 +68,13 @@ class Watches {
     }
   };
 
-  static Watch watch_of(RequestSlot slot, const machine::Request& request);
+  using Set = absl::btree_set<Watch, WatchLess>;
 
-  absl::btree_set<Watch, WatchLess> watches_, streams_;
+  static Watch watch_of(RequestSlot slot, const machine::Request& request);
+  Set& set_of(const machine::Request& request);
+  static void take_from(Set& watches, machine::Bytes key, std::vector<RequestSlot>& out);
+
+  Set watches_, streams_, changes_;
   absl::btree_set<Reader> readers_;
 };
 

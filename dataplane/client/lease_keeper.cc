@@ -26,8 +26,8 @@ dist_registry_error_t start_renewal(dist_registry_t& registry, std::uint64_t lea
   try {
     const machine::Request request{.kind = machine::Kind::kKeepLease,
                                    .lease = machine::LeaseId{lease}};
-    return registry.start_write({request}, static_cast<std::uint32_t>(patience.count / 1'000'000),
-                                lease);
+    return registry.start_write({.request = request, .flags = host::kGoesOn},
+                                static_cast<std::uint32_t>(patience.count / 1'000'000), lease);
   } catch (const std::exception&) {
     return DIST_REGISTRY_NO_MEMORY;
   }

@@ -1,16 +1,21 @@
 // Renewals through a follower that is behind. A stalled disk keeps it from applying anything.
 #include <gtest/gtest.h>
 
+#include "consensus/machine/renewal_item.h"
 #include "tests/unit/replica/replica_cluster.h"
 
 namespace ringroad::consensus {
 namespace {
 
-class Renewals : public testing::Test {
+// The renewals of agents share entries.
+class Renewals : public testing::TestWithParam<Share> {
  protected:
   static constexpr Nanos kTimeToLive = seconds(3), kPatience = milliseconds(500);
 
-  Renewals() { cluster.set_step(microseconds(500)); }
+  Renewals() {
+    cluster.set_step(microseconds(500));
+    cluster.ask_as({}, GetParam());
+  }
   std::array<machine::Request, 2> begin_lease_and_session() {
     const auto lease = cluster.told(follower, machine::grant(kTimeToLive)).answer.value;
     const auto session = cluster.told(follower, machine::open_session(kTimeToLive)).answer.value;
@@ -33,7 +38,9 @@ class Renewals : public testing::Test {
   const std::uint16_t other = static_cast<std::uint16_t>(6 - leader - follower);
 };
 
-TEST_F(Renewals, TheyDoNotWaitForTheOwnMember) {
+INSTANTIATE_TEST_SUITE_P(Of, Renewals, testing::Values(Share::kServices, Share::kAgents));
+
+TEST_P(Renewals, TheyDoNotWaitForTheOwnMember) {
   const auto renewals = begin_lease_and_session();
   cluster.stall_disk(follower, true);
   expect_renewed_for_two_lives(renewals);
@@ -46,7 +53,7 @@ TEST_F(Renewals, TheyDoNotWaitForTheOwnMember) {
   EXPECT_EQ(cluster.value_of(follower, "key"), "-");
 }
 
-TEST_F(Renewals, TheyGoOnUnderANewLeaderWhoseTermTheMemberHasNotReached) {
+TEST_P(Renewals, TheyGoOnUnderANewLeaderWhoseTermTheMemberHasNotReached) {
   const auto renewals = begin_lease_and_session();
   cluster.run_for(seconds(1));
   cluster.stall_disk(follower, true);
@@ -56,7 +63,7 @@ TEST_F(Renewals, TheyGoOnUnderANewLeaderWhoseTermTheMemberHasNotReached) {
   expect_renewed_for_two_lives(renewals);
 }
 
-TEST_F(Renewals, NoneIsConfirmedWithoutACommitOrAfterTheEnd) {
+TEST_P(Renewals, NoneIsConfirmedWithoutACommitOrAfterTheEnd) {
   const auto renewals = begin_lease_and_session();
   cluster.stall_disk(follower, true);
   cluster.stall_disk(other, true);
@@ -66,7 +73,7 @@ TEST_F(Renewals, NoneIsConfirmedWithoutACommitOrAfterTheEnd) {
   for (const auto& one : renewals) EXPECT_FALSE(is_renewed(cluster.told(follower, one, kPatience)));
 }
 
-TEST_F(Renewals, ALateConfirmationAnswersNoLaterRenewal) {
+TEST_P(Renewals, ALateConfirmationAnswersNoLaterRenewal) {
   const machine::Request renewal = begin_lease_and_session()[0];
   std::vector<std::byte> late;
   cluster.tamper([&late](NodeId, NodeId, std::vector<std::byte>& bytes) {
@@ -80,6 +87,36 @@ TEST_F(Renewals, ALateConfirmationAnswersNoLaterRenewal) {
   EXPECT_FALSE(is_renewed(cluster.told(follower, renewal, kPatience)));
   cluster.stall_disk(follower, false);
   EXPECT_TRUE(is_renewed(cluster.told(follower, renewal, kPatience))) << "by its own log";
+}
+
+TEST_P(Renewals, AShortLeaseLastsWhileItIsRenewed) {
+  const auto lease = cluster.told(follower, machine::grant(milliseconds(10))).answer.value;
+  for (const Nanos end = cluster.now() + seconds(1); cluster.now() < end;) {
+    const Nanos asked_at = cluster.now();
+    const Told told = cluster.told(follower, machine::of_lease(machine::Kind::kKeepLease, lease));
+    ASSERT_EQ(told.answer.status, machine::Status::kOk);
+    ASSERT_LT(cluster.now() - asked_at, milliseconds(10));
+  }
+}
+
+TEST_P(Renewals, NoProgramMayAskForASharedEntry) {
+  std::vector<std::byte> value;
+  machine::append_item(machine::RenewalItem{}, value);
+  const Told told = cluster.told(follower, {.kind = machine::Kind::kKeepLeases, .value = value});
+  EXPECT_EQ(told.answer.status, machine::Status::kBadRequest);
+}
+
+TEST(RenewalsOfAgents, TheyWorkAtThePreviousLevel) {
+  ReplicaCluster cluster{3};
+  for (const std::uint16_t node : {1, 2, 3})
+    cluster.set_release_level(node, machine::kLevelPrevious);
+  cluster.ask_as({}, Share::kAgents);
+  const std::uint16_t follower = cluster.follower();
+  const auto lease = cluster.told(follower, machine::grant(seconds(3))).answer.value;
+  cluster.run_for(seconds(1));
+  ASSERT_EQ(cluster.any(follower).machine().level(), machine::kLevelPrevious);
+  const Told told = cluster.told(follower, machine::of_lease(machine::Kind::kKeepLease, lease));
+  EXPECT_EQ(told.answer.value, seconds(3).count);
 }
 
 }  // namespace

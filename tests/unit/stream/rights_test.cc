@@ -145,6 +145,14 @@ TEST(Rights, ASubmitterReadsAResultOnlyByItsIdAndChangesNoRule) {
   EXPECT_FALSE(may({.kind = Kind::kListQueues}));
 }
 
+TEST(Rights, ChangesOfStreamsShowNoSecretNames) {
+  const auto may_await = [](std::string_view key) {
+    return may({.kind = Kind::kAwaitStreams, .key = bytes_of(key)});
+  };
+  EXPECT_TRUE(may_await("t/>") && may_await("q/printer"));
+  EXPECT_FALSE(may_await("") || may_await("r/>") || may_await("s/>"));
+}
+
 TEST(Rights, ACancelWritesOnlyAFailureOfItsOwnJob) {
   const auto may_cancel = [](std::uint64_t id, bool is_failure) {
     const agent::Buffer result = agent::encode(
