@@ -3,15 +3,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/agent/rights_digest.h"
 #include "consensus/client/registry_words.h"
 #include "consensus/machine/job_items.h"
+#include "consensus/machine/renewal_item.h"
 
 namespace ringroad::agent {
 
 namespace {
 
 constexpr std::size_t kDataOverheadBytes = 2048;
-constexpr Nanos kRightsInterval = seconds(1);
+constexpr Nanos kRightsPause = seconds(1);  // after an error
 constexpr Nanos kSendPause = milliseconds(1);
 constexpr Nanos kWriteTimeMax = seconds(1);
 
@@ -130,19 +132,24 @@ void Line::drop_callbacks() {
 
 // ---- rights and patterns ----
 
-// The previous release's members list all rights only if the question has a body.
+// The request waits at the node until the rights change.
 void Line::ask_for_rights() {
   cancel(rights_timer_);
-  ask({.verb = host::RegistryVerb::kRights, .body = bytes_in("all")},
-      [this](const RegistryEnd& end) {
-        cancel(rights_timer_);
-        rights_timer_ = at(now() + kRightsInterval, [this] { ask_for_rights(); });
-        if (end.error != DIST_REGISTRY_OK) return;
-        may_share_types_ = text_in(end.body) == "all\n";
-        const Rights before =
-            std::exchange(rights_, may_share_types_ ? Rights{} : rights_in(text_in(end.body)));
-        if (before != rights_) listener_->on_rights();
-      });
+  forget(rights_tag_);
+  const auto on_end = [this](const RegistryEnd& end) {
+    const bool is_told = end.error == DIST_REGISTRY_OK;
+    rights_timer_ = at(now() + (is_told ? Nanos{} : kRightsPause), [this] { ask_for_rights(); });
+    if (!is_told) return;
+    rights_digest_ = rights_digest(text_in(end.body));
+    may_share_types_ = text_in(end.body) == "all\n";
+    const Rights before =
+        std::exchange(rights_, may_share_types_ ? Rights{} : rights_in(text_in(end.body)));
+    if (before != rights_) listener_->on_rights();
+  };
+  rights_tag_ = ask({.verb = host::RegistryVerb::kRights,
+                     .body = bytes_in(rights_digest_),
+                     .flags = host::kWaits},
+                    on_end, machine::kKeptTimeMax);
 }
 
 dist_agent_error_t Line::require(Right right, std::string_view name) const {
@@ -213,7 +220,10 @@ void Line::on_end(const RegistryEnd& end) {
   auto asked = asked_.extract(end.tag);
   if (!asked) return;
   const Nanos written_at = asked.mapped().written_at;
-  if (written_at != kNever && end.error == DIST_REGISTRY_OK) on_write_time(now() - written_at);
+  if (written_at != kNever && end.error == DIST_REGISTRY_OK) {
+    const Nanos time = now() - written_at;
+    on_write_time(std::clamp(write_time_, time - asked.mapped().delay_max, time));
+  }
   if (asked.mapped().is_of_registry && end.error == DIST_REGISTRY_OK)
     revision_ = std::max(revision_, end.reader().answer().revision);
   asked.mapped().on_end(end);
@@ -237,6 +247,13 @@ std::uint64_t Line::ask(const RegistryQuestion& question, OnEnd on_end, Nanos pa
   asked.slot = client_.ask(question, last_tag_, now + std::max(patience, Nanos{}));
   on_request(now);
   return last_tag_;
+}
+
+void Line::renew(machine::LeaseId lease, OnEnd on_end, Nanos patience) {
+  const std::uint64_t tag =
+      ask({.request = {.kind = Kind::kKeepLease, .lease = lease}, .flags = host::kGoesOn},
+          std::move(on_end), patience);
+  if (tag != 0) asked_.at(tag).delay_max = machine::kRenewalDelayMax;
 }
 
 void Line::forget(std::uint64_t tag) {

@@ -92,6 +92,8 @@ class Line {
   // How long a write has taken lately. Timeouts add it, since the cluster may be far away.
   Nanos write_time() const { return write_time_; }
   void on_write_time(Nanos time);
+  // Asks for a renewal, which may wait at the node to share a log entry with others.
+  void renew(machine::LeaseId lease, OnEnd on_end, Nanos patience);
   // The highest revision of the registry that an answer has named.
   machine::Revision revision() const { return revision_; }
   const Address& address() const { return address_; }
@@ -180,6 +182,7 @@ class Line {
     Nanos written_at = kNever;  // of a command
     bool is_of_registry = false;
     RegistryClient::Place slot = 0;
+    Nanos delay_max = {};  // for which the node may hold it back
   };
 
   void ask_for_rights();
@@ -192,6 +195,8 @@ class Line {
   std::map<std::uint32_t, std::uint32_t> bound_;  // types of patterns, with their followers
   Rights rights_;
   Timer rights_timer_;
+  std::uint64_t rights_tag_ = 0;
+  std::string rights_digest_;
   bool may_share_types_ = false, is_interrupted_ = false;
   std::map<std::uint64_t, Asked> asked_;
   std::uint64_t last_tag_ = 0;

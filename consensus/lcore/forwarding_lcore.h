@@ -17,7 +17,9 @@ class ForwardingLcore final : public RegistryLcore {
                                                                  std::size_t unsent_bytes_max);
 
   std::uint32_t poll(Nanos now) override;
-  Nanos next_deadline() const override { return forwarder_.next_deadline(); }
+  Nanos next_deadline() const override {
+    return std::min(forwarder_.next_deadline(), rights_deadline());
+  }
   // Before a stop: asks the cluster to keep the leases of this node's programs. Call it until it
   // returns true.
   bool announce_restart();

@@ -9,12 +9,22 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/agent/rights_digest.h"
 #include "dataplane/base/check.h"
+#include "dataplane/base/text_bytes.h"
 #include "dataplane/host/permits.h"
 
 namespace ringroad::consensus {
 
 using host::RegistryOutcome;
+
+namespace {
+
+// The thread that changes permits does not wake this lcore. Any pass after this time compares them,
+// and one comes after twice as long at the latest.
+constexpr Nanos kRightsCheckInterval = milliseconds(250);
+
+}  // namespace
 
 absl::Status RegistryLcore::add_lanes(Lanes& lanes) {
   // Invariant: while the io lcore waits for a buffer, a full pass comes, which wakes it.
@@ -77,6 +87,7 @@ void RegistryLcore::deliver(Nanos now) {
     }
   }
   if (attached_.take_gone()) end_programs(now);
+  if (now >= check_rights_at_) tell_changed_rights(now);
   for (const NodeId peer : raft::NodeSet{endpoint_->take_unreachable()}) on_unreachable(peer);
 }
 
@@ -157,7 +168,7 @@ void RegistryLcore::take_request(const BufferItem& item, std::uint8_t lane, Nano
   if (request.header.version != host::kRegistryVersion) {
     return answer_plainly(request, RegistryOutcome::kOtherVersion);
   }
-  if (request.header.verb == host::RegistryVerb::kRights) return show_rights(request);
+  if (request.header.verb == host::RegistryVerb::kRights) return show_rights(request, now);
   if (request.header.verb == host::RegistryVerb::kChange) {
     (void)share_of(request);
     if (permit_of(request) != nullptr) return answer_plainly(request, RegistryOutcome::kDenied);
@@ -209,7 +220,7 @@ Share RegistryLcore::share_of(const ProgramRequest& request) {
   const std::uint8_t flags = request.header.flags;
   if (program.is_owner && (flags & host::kOfService) != 0) return Share::kServices;
   if (program.is_owner && (flags & host::kOfOperator) != 0) return Share::kOperators;
-  // The library sets this flag only for agents.
+  // The library sets this flag only for agents, and for the leases that it renews itself.
   return (flags & host::kGoesOn) != 0 ? Share::kAgents : Share::kPrograms;
 }
 
@@ -232,12 +243,31 @@ bool RegistryLcore::is_denied(const ProgramRequest& request) {
   return true;
 }
 
-void RegistryLcore::show_rights(const ProgramRequest& request) {
+void RegistryLcore::show_rights(const ProgramRequest& request, Nanos now) {
   (void)share_of(request);
-  const std::string text = rights_text(programs_[request.from.owner].permit());
-  const std::size_t room = message_bytes_max_ - sizeof(host::RegistryReplyHeader);
-  answer_plainly(request, RegistryOutcome::kDone,
-                 std::as_bytes(std::span(text)).first(std::min(text.size(), room)));
+  KnownProgram& program = programs_[request.from.owner];
+  program.told_permit = program.permit();
+  program.rights_wait.reset();
+  const std::string text = rights_text(program.told_permit)
+                               .substr(0, message_bytes_max_ - sizeof(host::RegistryReplyHeader));
+  if (text_in(request.body) != agent::rights_digest(text))
+    return answer_plainly(request, RegistryOutcome::kDone, bytes_in(text));
+  program.rights_wait = {.from = request.from, .header = request.header, .body = {}};
+  check_rights_at_ = std::min(check_rights_at_, now + kRightsCheckInterval);
+}
+
+void RegistryLcore::tell_changed_rights(Nanos now) {
+  check_rights_at_ = kNever;
+  for (const KnownProgram& program : programs_) {
+    if (!program.is_known || !program.rights_wait) continue;
+    check_rights_at_ = now + kRightsCheckInterval;
+    if (program.permit() != program.told_permit)
+      show_rights(ProgramRequest(*program.rights_wait), now);
+  }
+}
+
+Nanos RegistryLcore::rights_deadline() const {
+  return check_rights_at_ == kNever ? kNever : check_rights_at_ + kRightsCheckInterval;
 }
 
 void RegistryLcore::end_programs(Nanos now) {

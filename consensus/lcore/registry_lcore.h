@@ -6,6 +6,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -65,6 +66,8 @@ class RegistryLcore : public Pollable {
   std::size_t take_buffers();
   void deliver(Nanos now);
   void end_pass(bool has_worked);
+  // A pass is due by then, to tell waiting programs of changed rights.
+  Nanos rights_deadline() const;
 
   virtual void on_peer_message(NodeId from, std::span<const std::byte> bytes, Nanos now) = 0;
   virtual void on_unreachable(NodeId peer) = 0;
@@ -137,6 +140,10 @@ class RegistryLcore : public Pollable {
     const PermitSlot* slot = nullptr;
     bool is_anonymous = false;  // it has gone, and left no facts
 
+    // A request that waits until the program has another permit than this.
+    std::optional<ProgramRequest> rights_wait = {};
+    const Permit* told_permit = nullptr;
+
     const Permit* permit() const { return slot == nullptr ? nullptr : slot->load(); }
   };
 
@@ -146,7 +153,8 @@ class RegistryLcore : public Pollable {
   void take_back();
   void take_request(const BufferItem& item, std::uint8_t lane, Nanos now);
   Scope scope_for(const ProgramRequest& request);
-  void show_rights(const ProgramRequest& request);
+  void show_rights(const ProgramRequest& request, Nanos now);
+  void tell_changed_rights(Nanos now);
   void end_programs(Nanos now);
 
   ProgramTable attached_;
@@ -155,6 +163,7 @@ class RegistryLcore : public Pollable {
   std::array<LcoreBuffer*, kEndpointsMax> answers_{};
   EndpointSet has_answers_;
   std::array<KnownProgram, kEndpointsMax> programs_{};
+  Nanos check_rights_at_ = kNever;
   bool has_sent_ = false;  // in this pass, which may have had no other work
 };
 
