@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "consensus/agent/key_change.h"
 #include "dataplane/base/limits.h"
 
 namespace ringroad::agent {
@@ -267,7 +268,7 @@ void Presence::renew(machine::LeaseId lease) {
     if (end.error != DIST_REGISTRY_OK || lease != lease_) return;
     lasts_until_ = std::max(lasts_until_, asked_at + time_to_live_);
   };
-  line_.ask({.request = {.kind = Kind::kKeepLease, .lease = lease}}, on_end, time_to_live_);
+  line_.renew(lease, on_end, time_to_live_);
   line_.later(time_to_live_ / kRenewalsInLease, [this, lease] { renew(lease); });
 }
 
@@ -275,6 +276,7 @@ void Presence::lose(machine::LeaseId lease) {
   if (lease != lease_) return;
   lease_ = machine::kNoLease;
   is_named_ = false;
+  line_.forget(name_wait_);
   written_.clear();
   rechecked_ = denied_;
   for (const auto& [key, wanted] : wanted_) to_write_.insert(key);
@@ -299,12 +301,15 @@ void Presence::on_rights() {
 void Presence::claim_name(machine::LeaseId lease) {
   if (lease != lease_) return;
   const std::string key = join(kAgentNames, name_), value = address_text(line_.address().type);
-  const auto on_end = [this, lease](const RegistryEnd& end) {
+  const auto on_end = [this, key, lease](const RegistryEnd& end) {
     if (lease != lease_) return;
     note_trouble(end);
-    if (end.error == DIST_REGISTRY_COMPARE_FAILED || is_refusal(end.error)) {
-      return line_.later(Line::kRetryPause, [this, lease] { claim_name(lease); });
+    const auto again = [this, lease] { claim_name(lease); };
+    if (end.error == DIST_REGISTRY_COMPARE_FAILED) {
+      name_wait_ = await_key_change(line_, bytes_in(key), end.reader().answer().revision, again);
+      return;
     }
+    if (is_refusal(end.error)) return line_.later(Line::kRetryPause, again);
     if (end.error != DIST_REGISTRY_OK) return lose(lease);  // which may have the name
     trouble_ = {};
     is_named_ = true;

@@ -173,6 +173,7 @@ class Presence {
   RecentRevision recent_;
   machine::LeaseId lease_;
   Nanos lasts_until_;
+  std::uint64_t name_wait_ = 0;  // the tag of the wait for another agent to give the name up
   bool has_entered_ = false, is_named_ = false, has_left_ = false;
   struct Wanted {
     std::uint32_t count = 0, type = 0;

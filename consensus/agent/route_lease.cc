@@ -4,6 +4,8 @@
 #include <memory>
 #include <utility>
 
+#include "consensus/agent/key_change.h"
+
 namespace ringroad::agent {
 
 namespace {
@@ -39,7 +41,9 @@ class Barrier : public std::enable_shared_from_this<Barrier> {
   }
 
   void on_page(const RegistryEnd& ended) {
-    if (ended.error != DIST_REGISTRY_OK) return list_later();
+    if (!on_end_) return;
+    const auto again = [self = shared_from_this()] { self->list(); };
+    if (ended.error != DIST_REGISTRY_OK) return line_.later(Line::kRetryPause, again);
     machine::AnswerReader reader = ended.reader();
     for (machine::KeyItem item; reader.take(item); from_ = machine::successor(item.key)) {
       const std::string_view text = text_in(item.value);
@@ -48,19 +52,16 @@ class Barrier : public std::enable_shared_from_this<Barrier> {
       if (text_in(item.key) == kPublisherKeys) {
         needed_ = item.modified.value;
       } else if (applied < needed_ && item.lease != machine::kNoLease) {
-        return list_later();
+        wait_ = await_key_change(line_, item.key, reader.answer().revision, again);
+        return;
       }
     }
     reader.answer().more ? list() : end();
   }
 
-  void list_later() {
-    line_.later(pause_, [self = shared_from_this()] { self->list(); });
-    pause_ = std::min(pause_ + pause_ / 2, Line::kRetryPause);
-  }
-
   void end() {
     line_.cancel(timer_);
+    line_.forget(wait_);
     if (on_end_) std::exchange(on_end_, nullptr)();
   }
 
@@ -69,7 +70,7 @@ class Barrier : public std::enable_shared_from_this<Barrier> {
   std::string from_{kPublisherKeys};
   const std::string end_ = end_of(from_);
   std::uint64_t needed_ = 0;
-  Nanos pause_ = microseconds(200);
+  std::uint64_t wait_ = 0;  // a tag
   Line::Timer timer_;
 };
 
@@ -122,7 +123,7 @@ void RouteLease::renew(machine::LeaseId lease) {
     lease_until_ = std::max(lease_until_, asked_at + kRouteLeaseTime);
     set_valid_until();
   };
-  line_.ask({.request = {.kind = Kind::kKeepLease, .lease = lease}}, on_end, kRouteLeaseTime);
+  line_.renew(lease, on_end, kRouteLeaseTime);
   line_.later(kRenewalInterval, [this, lease] { renew(lease); });
   write_key();
   read();
