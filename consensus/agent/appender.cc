@@ -154,6 +154,7 @@ void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
 void Appender::go_on() {
   const auto kept = shared_from_this();
   if (is_resting_ || is_broken_) return;
+  all_.line_.forget(std::exchange(space_wait_, 0));  // new entries may be smaller, or due sooner
   for (At at = batches_.begin(); at != batches_.end() && under_way_ < window_;) {
     if (at->state == State::kStaging) return stage_ahead(at);
     if (at->state != State::kWaiting) {
@@ -372,11 +373,32 @@ bool Appender::is_again(Batch& batch) {
   if (waits && !std::exchange(is_resting_, true)) {
     all_.line_.later(pause_, [appender = shared_from_this()] {
       appender->is_resting_ = false;
-      appender->go_on();
+      appender->await_space();
     });
     pause_ = std::min(pause_ * 2, kFullPauseMax);
   }
   return waits;
+}
+
+// Only a change of the stream makes space in it. The wait has a limit all the same, since an
+// indexed stream also needs memory that others may free.
+void Appender::await_space() {
+  Line& line = all_.line_;
+  Nanos time = Line::kPatience;
+  for (const Batch& batch : batches_) {
+    const Nanos left = batch.deadline - kFullPauseMax * 2 - line.now();
+    time = std::min(time, batch.author->has_given_up ? Nanos{} : left);
+  }
+  if (time <= Nanos{} || batches_.empty()) return go_on();
+  space_wait_ = line.ask(
+      {.request = {.kind = Kind::kAwaitStreams, .key = bytes_in(stream_), .position = next_change_},
+       .consistency = DIST_REGISTRY_STALE,
+       .flags = host::kWaits},
+      [appender = shared_from_this()](const RegistryEnd& ended) {
+        appender->next_change_ = machine::LogPosition{ended.reader().next().number};
+        appender->go_on();
+      },
+      time);
 }
 
 void Appender::drop_overdue() {

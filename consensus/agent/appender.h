@@ -80,6 +80,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   void declare();
   void on_ended();
   bool is_again(Batch& batch);
+  void await_space();
   At end(At batch, std::uint64_t first, dist_agent_error_t error, std::string_view why);
   static void remove_written(Batch& batch, const machine::Answer& answer);
   At on_partial(At batch);
@@ -94,6 +95,8 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   std::size_t under_way_ = 0, window_;
   bool must_declare_, is_resting_ = false, is_broken_ = false;
   Nanos pause_;
+  std::uint64_t space_wait_ = 0;  // the tag of a wait for a change of the full stream
+  machine::LogPosition next_change_;
   // How many entries with terms the work of one command covers, and until when that is assumed.
   std::size_t entries_max_ = SIZE_MAX;
   Nanos entries_max_until_;

@@ -1,7 +1,12 @@
 // A follower of topics, of dead letters, or of results. It has a cursor in each stream that
 // matches, and reads there while its queue has room. Events of live topics come as notes.
+//
+// The read of a single stream waits at the node. A follower of a pattern has one waiting request
+// for all its streams instead, and reads those that the answer names. It lists them only if the
+// node no longer knows which have changed.
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "consensus/agent/agent.h"
@@ -14,9 +19,9 @@ namespace {
 // Of a follower that is behind, before it looks at its queue again.
 constexpr std::uint64_t kReadsInRange = 32;
 constexpr std::size_t kCursorsMax = 1024;
-constexpr Nanos kListInterval = milliseconds(250);
+constexpr Nanos kListPause = milliseconds(250);
 constexpr Nanos kKeptResultsAge = seconds(7 * 86'400);
-constexpr Nanos kResultsAge = seconds(3600), kResultsLookInterval = seconds(2);
+constexpr Nanos kResultsAge = seconds(3600), kKeepInterval = kResultsAge / 8;
 
 class Follower : public Hearer {
  public:
@@ -53,7 +58,6 @@ class Follower : public Hearer {
       error = place(at->first, at->second, how, deadline);
     }
     if (error != DIST_AGENT_OK) return error;
-    if (prefix_ != pattern_) list_later();
     read_from_here();
     return DIST_AGENT_OK;
   }
@@ -64,14 +68,14 @@ class Follower : public Hearer {
   Line& line() { return agent().line(); }
   const std::string& pattern() const { return pattern_; }
   // A stream that comes later is read from its beginning.
-  void read_from_here() {
-    if (prefix_ == pattern_) followed(pattern_);
-    for (const auto& [stream, at] : cursors_) read(at);
-  }
+  void read_from_here() { is_pattern() ? await_changes() : read(followed(pattern_)); }
+  // The node reports that the last entries are gone.
+  virtual void on_dropped(std::function<void()> read_on) { read_on(); }
   bool has_lost_right() const override { return agent().presence().is_denied(key_); }
   void on_close() override {
     Hearer::on_close();
     if (!key_.empty()) agent().presence().withdraw(key_);
+    line().forget(awaiting_);
     for (const auto& [stream, at] : cursors_) line().forget(at->cursor.reading);
   }
   // Of a follower of one stream: the position that it reads next.
@@ -91,11 +95,14 @@ class Follower : public Hearer {
   struct Followed {
     std::string name;
     Cursor cursor = {};
-    std::uint64_t listing = 0;  // the last one that had the stream
-    bool is_doubted = false, is_removed = false;
+    // With a pattern.
+    std::uint64_t last = 0;    // the stream's last position, as the node has reported it
+    bool is_reading = false;   // a request, a timer or `resting_` will continue
+    bool has_changed = false;  // since the latest read began
   };
   using At = std::shared_ptr<Followed>;
 
+  bool is_pattern() const { return prefix_ != pattern_; }
   const At& followed(const std::string& stream) {
     At& at = cursors_[stream];
     if (at == nullptr) at = std::make_shared<Followed>(Followed{stream});
@@ -104,8 +111,8 @@ class Follower : public Hearer {
 
   void count_as_read(const Message& message) {
     if (name_.empty() || message.position == 0 || is_closed()) return;
-    const auto found = prefix_ == pattern_ ? cursors_.begin()
-                                           : cursors_.find(pattern_.substr(0, 2) + message.name);
+    const auto found =
+        !is_pattern() ? cursors_.begin() : cursors_.find(pattern_.substr(0, 2) + message.name);
     if (found == cursors_.end() || found->second->cursor.stream != message.stream) return;
     const At& at = found->second;
     at->cursor.unread.erase(message.position);
@@ -121,7 +128,7 @@ class Follower : public Hearer {
     return is_whole;
   }
 
-  std::string list_end() const { return prefix_ == pattern_ ? prefix_ + '\0' : end_of(prefix_); }
+  std::string list_end() const { return is_pattern() ? end_of(prefix_) : prefix_ + '\0'; }
   bool is_wanted(std::string_view stream) const {
     return fault_of_name(stream.substr(2)).empty() &&
            matches(std::string_view(pattern_).substr(2), stream.substr(2));
@@ -168,58 +175,97 @@ class Follower : public Hearer {
     return DIST_AGENT_OK;
   }
 
-  // ---- streams that come later, and those that go ----
+  // ---- the streams of a pattern ----
 
-  void list_later() {
-    ++listing_;
-    listed_ = 0;
-    line().later(kListInterval,
-                 [follower = self<Follower>()] { follower->list(follower->prefix_); });
+  void await_changes() {
+    if (has_ended()) return;
+    awaiting_ = line().ask(
+        {.request = {.kind = Kind::kAwaitStreams,
+                     .flags = machine::kOfRange,
+                     .key = bytes_in(pattern_),
+                     .position = next_change_},
+         .consistency = DIST_REGISTRY_STALE,
+         .flags = host::kWaits},
+        [follower = self<Follower>()](const RegistryEnd& ended) { follower->on_changes(ended); });
   }
 
-  void list(const std::string& from) {
+  // A member of the previous release refuses the request, so there the follower only lists.
+  void on_changes(const RegistryEnd& ended) {
+    if (end_if_restored()) return;
+    machine::AnswerReader reader = ended.reader();
+    if (reader.next().number != 0) next_change_ = machine::LogPosition{reader.next().number};
+    if (ended.error == DIST_REGISTRY_COMPACTED) return list(prefix_, 0);
+    if (ended.error != DIST_REGISTRY_OK) return list_later();
+    bool has_all = true;
+    for (machine::StreamItem item; reader.take(item);) {
+      const std::string stream(text_in(item.name));
+      if (!is_wanted(stream) || (item.first == 0 && !cursors_.contains(stream))) continue;
+      has_all &= note_last(stream, item.last);
+    }
+    has_all ? await_changes() : list(prefix_, 0);
+  }
+
+  // False: there is no cursor for it, until a removed stream has given up its own.
+  bool note_last(const std::string& stream, std::uint64_t last) {
+    if (cursors_.size() == kCursorsMax && !cursors_.contains(stream)) return false;
+    followed(stream)->last = last;
+    wake(followed(stream));
+    return true;
+  }
+
+  void list_later() {
+    line().later(kListPause,
+                 [follower = self<Follower>()] { follower->list(follower->prefix_, 0); });
+  }
+
+  // `count` streams before `from` have matched.
+  void list(const std::string& from, std::size_t count) {
     if (has_ended()) return;
+    if (from == prefix_) unlisted_ = {std::from_range, std::views::keys(cursors_)};
     const std::string to = list_end();
     line().ask({.request = {.kind = Kind::kListStreams, .key = bytes_in(from), .end = bytes_in(to)},
                 .consistency = DIST_REGISTRY_STALE},
-               [follower = self<Follower>()](const RegistryEnd& end) { follower->on_list(end); });
+               [follower = self<Follower>(), count](const RegistryEnd& end) {
+                 follower->on_list(end, count);
+               });
   }
 
-  void on_list(const RegistryEnd& ended) {
+  void on_list(const RegistryEnd& ended, std::size_t count) {
+    if (ended.error != DIST_REGISTRY_OK) return list_later();
     machine::AnswerReader reader = ended.reader();
     Bytes last;
     for (machine::StreamItem item; reader.take(item); last = item.name) {
       const std::string stream(text_in(item.name));
       if (!is_wanted(stream)) continue;
-      if (++listed_ > kCursorsMax) return end(DIST_AGENT_FULL, too_many());
-      const bool is_new = !cursors_.contains(stream);
-      if (is_new && cursors_.size() == kCursorsMax) continue;  // until a removed one has gone
-      followed(stream)->listing = listing_;
-      if (is_new) read(followed(stream));
+      if (++count > kCursorsMax) return end(DIST_AGENT_FULL, too_many());
+      lacks_cursor_ |= !note_last(stream, item.last);
+      unlisted_.erase(stream);
     }
-    if (reader.answer().more) return list(machine::successor(last));
-    for (const auto& [stream, at] : cursors_) {
-      if (ended.error == DIST_REGISTRY_OK && at->listing != listing_) doubt(at);
+    if (reader.answer().more) return list(machine::successor(last), count);
+    for (const std::string& stream : std::exchange(unlisted_, {})) {
+      if (cursors_.contains(stream)) wake(followed(stream));
     }
-    list_later();
+    std::exchange(lacks_cursor_, false) ? list_later() : await_changes();
   }
 
-  // The list may be stale, so the leader says whether the stream is removed.
+  void wake(const At& at) {
+    at->has_changed = true;
+    if (!std::exchange(at->is_reading, true)) read(at);
+  }
+
+  // This node may be behind, so the leader says whether the stream is removed.
   void doubt(const At& at) {
-    if (std::exchange(at->is_doubted, true)) return;
     RegistryQuestion question = reading(at);
     question.request.limit = 1;
-    line().ask(question, [follower = self<Follower>(), at,
-                          stream = at->cursor.stream](const RegistryEnd& ended) {
-      at->is_doubted = false;
-      at->is_removed = ended.error == DIST_REGISTRY_OK && ended.reader().answer().value == 0 &&
-                       at->cursor.stream == stream;
-      if (!at->is_removed) return;
-      follower->add_missed(ended.reader().next().skip);
-      if (!follower->name_.empty()) follower->reported_.insert(at->name);
-      follower->line().forget(at->cursor.reading);
+    line().ask(question, [follower = self<Follower>(), at](const RegistryEnd& ended) {
+      if (ended.error != DIST_REGISTRY_OK || ended.reader().answer().value != 0)
+        return follower->read_later(at);
+      if (at->cursor.stream.value != 0) {
+        follower->add_missed(ended.reader().next().skip);
+        if (!follower->name_.empty()) follower->reported_.insert(at->name);
+      }
       follower->cursors_.erase(at->name);
-      std::erase(follower->resting_, at);
+      if (at->has_changed) follower->note_last(at->name, at->last);
     });
   }
 
@@ -240,14 +286,27 @@ class Follower : public Hearer {
   }
 
   void read(const At& at) {
-    if (has_ended() || at->is_removed) return;
+    if (has_ended()) return;
     if (queued_bytes() >= kReadAheadBytes) return resting_.push_back(at);
     RegistryQuestion question = reading(at);
     question.consistency = DIST_REGISTRY_STALE;
-    question.flags = host::kWaits;
+    if (!is_pattern()) question.flags = host::kWaits;
+    at->has_changed = false;
     at->cursor.reading = line().ask(question, [follower = self<Follower>(), at](const auto& end) {
       follower->on_entries(at, end);
     });
+  }
+
+  void read_on(const At& at) {
+    if (!is_pattern() || at->has_changed || at->cursor.next <= at->last) return read(at);
+    at->is_reading = false;
+  }
+
+  // `end` is the position behind the stream's last entry.
+  void on_end_of_stream(const At& at, std::uint64_t end) {
+    if (!is_pattern() || at->has_changed) return read(at);
+    if (end <= at->last) return read_later(at);  // another member has reported more
+    at->is_reading = false;
   }
 
   void read_later(const At& at) {
@@ -268,9 +327,13 @@ class Follower : public Hearer {
     Cursor& cursor = at->cursor;
     machine::AnswerReader reader = ended.reader();
     const machine::StreamId stream{reader.answer().value};
+    if (ended.error != DIST_REGISTRY_OK) return read_later(at);
+    if (stream.value == 0 && is_pattern()) return doubt(at);
+    if (reader.answer().count == 0 && reader.answer().more)
+      return on_dropped([follower = self<Follower>(), at] { follower->read_later(at); });
     // A node that replays its log may show an earlier stream of that name.
-    if (ended.error != DIST_REGISTRY_OK || stream < cursor.stream) return read_later(at);
-    if (reader.answer().count == 0) return read(at);
+    if (stream < cursor.stream) return read_later(at);
+    if (reader.answer().count == 0) return on_end_of_stream(at, reader.next().number);
     if (cursor.stream.value != 0 && cursor.stream != stream) {
       add_missed(reader.next().skip);
       if (!name_.empty()) reported_.insert(at->name);
@@ -279,7 +342,8 @@ class Follower : public Hearer {
     cursor.stream = stream;
     if (!name_.empty() && !cursor.is_entered) return enter(at);
     for (machine::LogItem item; reader.take(item);) take(at, item);
-    if (!reader.answer().more || std::exchange(is_catching_up_, true)) return read(at);
+    if (!reader.answer().more) return read_on(at);
+    if (std::exchange(is_catching_up_, true)) return read(at);
     const auto follower = self<Follower>();
     const std::uint32_t step = reader.answer().count;
     read_range(
@@ -360,11 +424,13 @@ class Follower : public Hearer {
   const std::string prefix_;  // of all streams that match
   std::string key_;           // in the directory
   std::map<std::string, At> cursors_;
-  std::set<std::string> reported_;  // removed topics whose gap it has counted by its own cursor
-  std::uint64_t listing_ = 0;       // counts the lists of a pattern's streams
-  std::size_t listed_ = 0;          // by the present one, so far
-  std::deque<At> resting_;          // until the queue has room
-  bool is_catching_up_ = false;     // in one stream at a time
+  std::set<std::string> reported_;    // removed topics whose gap it has counted by its own cursor
+  machine::LogPosition next_change_;  // in the cluster's log. 0: the streams have to be listed
+  std::uint64_t awaiting_ = 0;        // the tag of the request for changes
+  std::set<std::string> unlisted_;    // streams with a cursor that the present list has not shown
+  bool lacks_cursor_ = false;         // for a stream of the present list
+  std::deque<At> resting_;            // until the queue has room
+  bool is_catching_up_ = false;       // in one stream at a time
 };
 
 // Its stream goes with it, or by its age if the program is killed.
@@ -381,7 +447,7 @@ class Results final : public Follower {
     const Reply reply = line().ask(declaration(pattern(), kKeep, true, value), deadline);
     if (!reply.ok()) return reply.fail("a stream for results");
     is_made_ = true;
-    look_later();
+    keep_later(kKeepInterval);
     read_from_here();
     return DIST_AGENT_OK;
   }
@@ -389,41 +455,51 @@ class Results final : public Follower {
  private:
   static constexpr machine::Keep kKeep{.is_temporary = true, .age_max = kResultsAge};
 
-  // A read waits for a further entry, and none comes behind the last results. So a look tells
-  // whether they were dropped.
-  void look_later() {
-    line().later(kResultsLookInterval, [weak = std::weak_ptr(self<Results>())] {
-      const auto own = weak.lock();
-      if (own == nullptr || own->has_ended()) return;
-      own->line().ask({.request = {.kind = Kind::kReadStream,
-                                   .key = bytes_in(own->pattern()),
-                                   .position = machine::LogPosition{own->next_position()},
-                                   .limit = 1}},
-                      [own](const RegistryEnd& ended) { own->on_look(ended); });
+  // The stream lasts while it is declared now and then.
+  void keep_later(Nanos pause) {
+    line().later(pause, [weak = std::weak_ptr(self<Results>())] {
+      if (const auto own = weak.lock()) own->look([own](bool is_there) { own->keep(is_there); });
     });
   }
 
-  void on_look(const RegistryEnd& ended) {
-    look_later();
-    if (ended.error != DIST_REGISTRY_OK || has_ended()) return;
-    const machine::AnswerReader reader = ended.reader();
+  void keep(bool is_there) {
+    keep_later(is_there ? kKeepInterval : Line::kRetryPause);
+    if (!is_there) return;
+    Buffer value;
+    line().ask(declaration(pattern(), kKeep, true, value), [](const RegistryEnd&) {});
+  }
+
+  void on_dropped(std::function<void()> read_on) override {
+    look([read_on = std::move(read_on)](bool) { read_on(); });
+  }
+
+  // This node may be behind, so the leader says whether results were dropped.
+  void look(std::function<void(bool is_there)> on_end) {
+    if (has_ended()) return;
+    line().ask({.request = {.kind = Kind::kReadStream,
+                            .key = bytes_in(pattern()),
+                            .position = machine::LogPosition{next_position()},
+                            .limit = 1}},
+               [own = self<Results>(), on_end = std::move(on_end)](const RegistryEnd& ended) {
+                 if (ended.error == DIST_REGISTRY_OK && !own->has_ended())
+                   own->on_look(ended.reader());
+                 on_end(ended.error == DIST_REGISTRY_OK && !own->has_ended());
+               });
+  }
+
+  void on_look(const machine::AnswerReader& reader) {
     if (reader.answer().value == 0) {
       return end(DIST_AGENT_FULL,
                  "results were dropped unread, since the agent was away for an hour; fix: submit "
                  "the open jobs again");
     }
     const std::uint64_t first = reader.next().number;
-    if (reader.answer().count == 0 && first > next_position()) {
-      auto last = agent().make_message(DIST_AGENT_FAILURE, "", "");
-      last->position = first - 1;
-      last->missed = last->position - std::exchange(next_position(), first);
-      tell_dropped(*last);
-      push(std::move(last));
-    }
-    if (line().now() - declared_at_ < kResultsAge / 8) return;
-    declared_at_ = line().now();
-    Buffer value;
-    line().ask(declaration(pattern(), kKeep, true, value), [](const RegistryEnd&) {});
+    if (reader.answer().count != 0 || first <= next_position()) return;
+    auto last = agent().make_message(DIST_AGENT_FAILURE, "", "");
+    last->position = first - 1;
+    last->missed = last->position - std::exchange(next_position(), first);
+    tell_dropped(*last);
+    push(std::move(last));
   }
 
   static void tell_dropped(Message& result) {
@@ -448,7 +524,6 @@ class Results final : public Follower {
 
   const std::uint64_t number_;
   bool is_made_ = false;
-  Nanos declared_at_ = line().now();
 };
 
 // The agent is a named follower of its stream. Only a submit makes that.

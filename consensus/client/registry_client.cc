@@ -435,8 +435,9 @@ void RegistryClient::on_restore() {
     const Call& call = calls_[place];
     if (call.state == State::kFree || call.state == State::kEnded) continue;
     const bool awaits_entries =
-        call.waits_for_news() && (call.kind == Kind::kReadStream || call.kind == Kind::kReadLog ||
-                                  call.kind == Kind::kListOffers);
+        call.waits_for_news() &&
+        (call.kind == Kind::kReadStream || call.kind == Kind::kReadLog ||
+         call.kind == Kind::kListOffers || call.kind == Kind::kAwaitStreams);
     if (awaits_entries) {
       end(place, DIST_REGISTRY_TIMED_OUT);
     } else if (call.kind == Kind::kSeek || call.kind == Kind::kDeliver ||

@@ -98,7 +98,7 @@ class SimulatedLine final : public Line {
       client_.on_sent(now());
       if (header.verb == host::RegistryVerb::kAsk) ++world_.requests[static_cast<Kind>(body[1])];
       if (header.verb == host::RegistryVerb::kRights) {
-        reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
+        if (body.empty()) reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
       } else if (header.verb == host::RegistryVerb::kCount) {
         reply(header, host::RegistryOutcome::kDone, {});
       } else if (is_refused_by_drain(header, body)) {
@@ -108,7 +108,10 @@ class SimulatedLine final : public Line {
                                   .consistency = consensus::Consistency{header.consistency},
                                   .waits = (header.flags & host::kWaits) != 0,
                                   .deadline = now() + milliseconds(header.patience_ms),
-                                  .program = program()})) {
+                                  .program = program(),
+                                  .share = (header.flags & host::kGoesOn) != 0
+                                               ? consensus::Share::kAgents
+                                               : consensus::Share::kServices})) {
         in_flight_[*number] = {header, static_cast<Kind>(body[1])};
       } else {
         reply(header, host::RegistryOutcome::kBusy, {});
