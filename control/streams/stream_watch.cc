@@ -12,8 +12,6 @@ constexpr Nanos kPauseWithoutStreams = seconds(5);
 constexpr Nanos kPauseForEachStream = microseconds(200);  // 20 seconds for the most there may be
 constexpr Nanos kListPatience = seconds(5);
 constexpr Nanos kBehindTolerated = seconds(5);
-// The consensus lcore does nothing else while it makes an answer.
-constexpr std::uint32_t kStreamsAtOnce = 256;
 
 }  // namespace
 
@@ -23,6 +21,7 @@ void StreamWatch::tick(const ConsensusCounts* consensus, Nanos now) {
                 consensus->behind_for < kBehindTolerated;
   if (!is_current_) {
     figures_ = {};
+    copy_.reset();
     next_look_ = now;
     return;
   }
@@ -32,24 +31,13 @@ void StreamWatch::tick(const ConsensusCounts* consensus, Nanos now) {
 }
 
 asio::awaitable<void> StreamWatch::look(std::uint64_t applied, Nanos now) {
-  table_.begin(now);
-  std::string from;
-  RegistryReply reply;
-  for (bool has_more = true; has_more;) {
-    const RegistryQuestion question{.request = {.kind = machine::Kind::kListStreams,
-                                                .key = bytes_in(from),
-                                                .limit = kStreamsAtOnce},
-                                    .consistency = DIST_REGISTRY_STALE};
-    reply = co_await link_.ask(question, kListPatience);
-    if (!reply.ok()) break;
-    machine::AnswerReader page = reply.reader();
-    for (machine::StreamItem item; page.take(item);) {
-      table_.add(item);
-      from = machine::successor(item.name);
-    }
-    has_more = page.answer().more;
+  const bool is_copied = co_await copy_.update();
+  StreamFigures figures;
+  if (is_copied && is_current_) {
+    table_.begin(now);
+    copy_.for_each([this](const machine::StreamItem& item) { table_.add(item); });
+    figures = table_.finish();
   }
-  StreamFigures figures = reply.ok() && is_current_ ? table_.finish() : StreamFigures{};
   // Delayed jobs count as waiting, though no worker can take them.
   for (ListedStream& stream : figures.listed) {
     if (stream.kind != StreamKind::kQueue || stream.untaken_for == Nanos{} || !is_current_)
@@ -66,7 +54,7 @@ asio::awaitable<void> StreamWatch::look(std::uint64_t applied, Nanos now) {
   if (!is_current_) co_return;
   figures_ = std::move(figures);
   const auto count = static_cast<std::int64_t>(figures_.count());
-  empty_at_ = reply.ok() && count == 0 ? applied : 0;
+  empty_at_ = is_copied && count == 0 ? applied : 0;
   next_look_ = now + (count == 0 ? kPauseWithoutStreams : kPauseForEachStream * count);
 }
 

@@ -1,8 +1,9 @@
-// Keeps the figures of the cluster's streams fresh. It reads the list of all streams from this
-// node's own state, so it costs the other nodes nothing.
+// Keeps the figures of the cluster's streams fresh. They come from a copy of this node's list of
+// streams (stream_copy.h), so they cost the other nodes nothing.
 //
-// It looks once a second, and more seldom where streams are many. While there is no stream, it
-// looks only after something was written, and at most every 5 seconds.
+// Rates and ages need a sample at intervals. It takes one each second, and more seldom where
+// streams are many. While there is no stream, it does so only after something was written, and at
+// most every 5 seconds.
 //
 // One event loop's.
 #pragma once
@@ -12,6 +13,7 @@
 #include "asio/awaitable.hpp"
 #include "asio/io_context.hpp"
 #include "control/registry/registry_link.h"
+#include "control/streams/stream_copy.h"
 #include "control/streams/stream_table.h"
 #include "dataplane/core/consensus_counts.h"
 
@@ -33,6 +35,7 @@ class StreamWatch {
 
   asio::io_context& loop_;
   RegistryLink& link_;
+  StreamCopy copy_{link_};
   StreamTable table_;
   StreamFigures figures_;
   Nanos next_look_;
