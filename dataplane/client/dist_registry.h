@@ -193,7 +193,8 @@ typedef struct {
  * from now on; DIST_REGISTRY_OK with no events when the time is over. A watch from now on has begun
  * once a call has set `next_revision`, which may take 100 ms longer than `timeout_ms`. Events
  * before that are not reported. If the path is too long for `timeout_ms`, a later call with the
- * same arguments gets the answer.
+ * same arguments gets the answer. Calls of 100 ms or more that follow each other at once count as
+ * one long wait: they share a request, and report a lost leader within 5 s.
  *
  * A call waits for a node that restarts or has no leader, as long as its time lasts. After any
  * error the next call goes on from `watch`: each event comes once and in order.

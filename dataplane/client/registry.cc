@@ -21,9 +21,31 @@ constexpr Nanos kSessionWait = seconds(2);
 // A read on the longest path takes less. Shorter waits get this time in the background, once one of
 // them has had no answer.
 constexpr Nanos kSlowWaitTime = seconds(5), kSlowPathAge = seconds(60);
+// Waits of at least this time, with shorter pauses between them, count as one long wait.
+constexpr Nanos kLoopTime = milliseconds(100);
 constexpr std::size_t kSlowWaitsMax = 64, kListingsMax = 64;
 constexpr std::uint32_t kWritesPerExchange = 64;
 constexpr Nanos kReconnectPause = milliseconds(20);
+
+// Empty if it has no encoding. The client refuses such a query.
+std::vector<std::byte> encoded_wait(const machine::Request& request) {
+  if (request.key.size() > machine::kKeyBytesMax ||
+      (request.key.data() == nullptr && !request.key.empty()))
+    return {};
+  std::vector<std::byte> bytes(machine::encoded_bytes(request));
+  machine::encode(request, bytes);
+  return bytes;
+}
+
+// Moves the query to where it continues, unless it has ended with news or an error.
+bool continue_if_quiet(const RegistryEnd& end, machine::Request& request) {
+  if (end.error != DIST_REGISTRY_OK || end.reader().answer().count != 0) return false;
+  if (request.kind == machine::Kind::kWatch) {
+    request.revision = machine::Revision{end.next.number};
+    request.skip = end.next.skip;
+  }
+  return true;
+}
 
 }  // namespace
 
@@ -64,7 +86,28 @@ RegistryEnd dist_registry::ask(const RegistryQuestion& question, std::uint32_t t
   return *end;
 }
 
+// A program that waits in short calls, to see a signal in between, would read at the leader in
+// each. So while its watch is quiet, the calls share a query in the background.
 RegistryEnd dist_registry::await_news(const machine::Request& request, std::uint32_t timeout_ms) {
+  const Nanos now = monotonic_now(), time = milliseconds(timeout_ms);
+  const bool is_loop = time >= kLoopTime && time < kSlowWaitTime && now - quiet_at_ < kLoopTime &&
+                       !quiet_request_.empty() && encoded_wait(request) == quiet_request_;
+  RegistryEnd end =
+      is_loop ? await_slow_news(request, now + time) : await_fresh_news(request, timeout_ms);
+  machine::Request rest = request;
+  while (is_loop && monotonic_now() < now + time && continue_if_quiet(end, rest))
+    end = await_slow_news(rest, now + time);
+  quiet_request_ = continue_if_quiet(end, rest) ? encoded_wait(rest) : std::vector<std::byte>();
+  quiet_at_ = monotonic_now();
+  return end;
+}
+
+RegistryEnd dist_registry::await_fresh_news(const machine::Request& request,
+                                            std::uint32_t timeout_ms) {
+  // Their answers would be outdated by the time a loop asks for them.
+  if (monotonic_now() >= is_slow_until_) {
+    for (const SlowWait& wait : std::exchange(slow_waits_, {})) client_.forget(wait.tag, 1);
+  }
   const Nanos now = monotonic_now(), deadline = now + milliseconds(timeout_ms);
   const bool is_short = milliseconds(timeout_ms) < kSlowWaitTime;
   if (!is_short || now >= is_slow_until_) {
@@ -78,12 +121,8 @@ RegistryEnd dist_registry::await_news(const machine::Request& request, std::uint
 }
 
 RegistryEnd dist_registry::await_slow_news(const machine::Request& request, Nanos deadline) {
-  // The client refuses such a request, and it has no encoding.
-  if (request.key.size() > machine::kKeyBytesMax ||
-      (request.key.data() == nullptr && !request.key.empty()))
-    return ask({.request = request}, 0);
-  std::vector<std::byte> bytes(machine::encoded_bytes(request));
-  machine::encode(request, bytes);
+  std::vector<std::byte> bytes = encoded_wait(request);
+  if (bytes.empty()) return ask({.request = request}, 0);
   const bool is_watch = request.kind == machine::Kind::kWatch;
   const machine::Next from{is_watch ? request.revision.value : request.position.value,
                            request.skip};

@@ -72,6 +72,8 @@ struct dist_registry final : ringroad::client::Forkable {
   void drive_writes(ringroad::Nanos until, const std::function<bool()>& is_done);
   // Of any question but that of ask().
   void on_other_ended(const ringroad::RegistryEnd& end);
+  ringroad::RegistryEnd await_fresh_news(const ringroad::machine::Request& request,
+                                         std::uint32_t timeout_ms);
   ringroad::RegistryEnd await_slow_news(const ringroad::machine::Request& request,
                                         ringroad::Nanos deadline);
   void on_write_ended(const ringroad::RegistryEnd& end);
@@ -97,6 +99,9 @@ struct dist_registry final : ringroad::client::Forkable {
   std::list<SlowWait> slow_waits_;
   std::uint64_t last_wait_tag_ = DIST_REGISTRY_WRITES_MAX;
   ringroad::Nanos is_slow_until_;
+  // The latest call of await_news() had no news: the query that continues it, and when it returned.
+  std::vector<std::byte> quiet_request_;
+  ringroad::Nanos quiet_at_;
   std::deque<Listing> listings_;
   ringroad::Nanos next_reconnect_;
   std::uint64_t revision_ = 0;
