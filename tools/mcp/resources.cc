@@ -150,8 +150,9 @@ void Watch::add(const std::string& uri, const Resource& resource) {
   if (resource.kind == Resource::kTopic) {
     watched->events = member.agent.topic(resource.name).follow({.timeout = member.terms.timeout});
   } else if (resource.kind == Resource::kInbox) {
-    const auto inbox = member.describe(DIST_AGENT_INBOX, member.agent.name());
-    watched->letters = inbox ? inbox->last : 0;
+    // A follower only shows the letters, so they stay in the inbox.
+    watched->events = member.agent.topic(member.agent.name())
+                          .follow({.kind = DIST_AGENT_INBOX, .timeout = member.terms.timeout});
     watched->arrivals = desk_.mailbox.arrivals();
   } else if (const std::lock_guard lock(beginning_); !watches_notes_) {
     notes_.begin_watch();
@@ -175,25 +176,15 @@ bool Watch::has_changed(Watched& watched, const std::optional<std::vector<std::s
       return !notes || !notes->empty();
     case Resource::kNote:
       return !notes || std::ranges::find(*notes, watched.resource.name) != notes->end();
-    case Resource::kTopic: {
-      std::size_t count = 0;
-      while (count < kEventsPerTurnMax && watched.events->poll()) ++count;
-      return count > 0;
-    }
+    case Resource::kTopic:
     case Resource::kInbox:
       break;
   }
-  // The library tells of letters only by handing them over.
-  std::uint64_t letters = watched.letters;
-  try {
-    const auto inbox = desk_.member.describe(DIST_AGENT_INBOX, desk_.member.agent.name());
-    letters = inbox ? inbox->last : 0;  // an unused inbox is removed, and then counts anew
-  } catch (const Error&) {
-    // The node is away.
-  }
+  std::size_t count = 0;
+  while (count < kEventsPerTurnMax && watched.events->poll()) ++count;
+  if (watched.resource.kind == Resource::kTopic) return count > 0;
   const std::uint64_t arrivals = desk_.mailbox.arrivals();
-  const bool has_letter = std::exchange(watched.letters, letters) != letters && letters != 0;
-  return std::exchange(watched.arrivals, arrivals) != arrivals || has_letter;
+  return std::exchange(watched.arrivals, arrivals) != arrivals || count > 0;
 }
 
 std::vector<std::string> Watch::await_changes(Wait& wait) {

@@ -50,8 +50,8 @@ class Watch {
  private:
   struct Watched {
     Resource resource;
-    std::optional<Source> events = {};        // of a topic
-    std::uint64_t letters = 0, arrivals = 0;  // of the inbox
+    std::optional<Source> events = {};  // of a topic, or the inbox's letters
+    std::uint64_t arrivals = 0;         // in the mailbox
   };
 
   bool has_changed(Watched& watched, const std::optional<std::vector<std::string>>& notes);
