@@ -7,13 +7,17 @@
 //
 // A ticket begins with the revision at which the agent looked, inverted. So the next key in the
 // registry is the waiter before it. Each waiter watches only that key, and the first one watches
-// the leader's. A handover is three writes, and wakes two waiters.
+// the leader's. A handover is three writes.
+//
+// The first waiter may be dead, or on a stopped node, while its lease lasts. So the others also
+// look at the leader's key after it has changed, and take it out of turn if it stays vacant.
 //
 // The queue only decides who tries next. The leader's key alone excludes others, also agents of
 // 0.5.0, which do not queue.
 #include <utility>
 
 #include "consensus/agent/agent.h"
+#include "consensus/agent/key_change.h"
 
 namespace ringroad::agent {
 
@@ -45,9 +49,56 @@ void delete_key(const std::shared_ptr<Agent>& agent, const std::string& key,
   });
 }
 
+// Tells when a key has been absent for a while. It asks nothing while the key stays as it is, and
+// looks only once in that while if it keeps changing.
+class VacancyWatch : public std::enable_shared_from_this<VacancyWatch> {
+ public:
+  VacancyWatch(Line& line, std::string key, std::function<void()> on_vacant)
+      : line_(line), key_(std::move(key)), on_vacant_(std::move(on_vacant)) {}
+
+  void look() {
+    tag_ = line_.ask({.request = {.kind = Kind::kGet, .key = bytes_in(key_)}},
+                     std::bind_front(&VacancyWatch::on_seen, shared_from_this()));
+  }
+  void stop() {
+    on_vacant_ = nullptr;
+    cancel();
+  }
+
+ private:
+  void on_seen(const RegistryEnd& end) {
+    const bool is_absent = end.error == DIST_REGISTRY_NOT_FOUND;
+    if (!is_absent && end.error != DIST_REGISTRY_OK) return look_later();
+    tag_ = await_key_change(line_, bytes_in(key_), end.reader().answer().revision,
+                            std::bind_front(&VacancyWatch::look_later, shared_from_this()));
+    if (!is_absent) return;
+    timer_ = line_.at(after_a_while(), [self = shared_from_this()] {
+      self->look_later();
+      self->on_vacant_();
+    });
+  }
+  void look_later() {
+    cancel();
+    if (on_vacant_)
+      timer_ = line_.at(after_a_while(), std::bind_front(&VacancyWatch::look, shared_from_this()));
+  }
+  void cancel() {
+    line_.forget(std::exchange(tag_, 0));
+    line_.cancel(timer_);
+  }
+  // Far longer than a live waiter needs to take its turn.
+  Nanos after_a_while() const { return line_.now() + kRequestTimeout + line_.write_time() * 4; }
+
+  Line& line_;
+  const std::string key_;
+  std::function<void()> on_vacant_;
+  std::uint64_t tag_ = 0;
+  Line::Timer timer_;
+};
+
 // One wait for the lead. It has no messages, and ends when it has won or failed.
 //
-// Invariant: it has at most one request, watch or pause at a time.
+// Invariant: apart from its VacancyWatch, it has at most one request, watch or pause at a time.
 class Candidacy final : public Source {
  public:
   Candidacy(const std::shared_ptr<Agent>& agent, const std::string& name, Nanos deadline)
@@ -109,8 +160,20 @@ class Candidacy final : public Source {
       looked_at_ = reply.answer().revision;
       return has_waiter ? join_queue() : take_lead();
     }
+    watch_vacancy(has_waiter);
     if (has_waiter) return watch(ahead.key, reply, &Candidacy::advance);
     ask({.kind = Kind::kGet, .key = bytes_in(term_.key)}, &Candidacy::on_leader);
+  }
+
+  void watch_vacancy(bool is_wanted) {
+    if (is_wanted == (vacancy_ != nullptr)) return;
+    if (!is_wanted) return std::exchange(vacancy_, nullptr)->stop();
+    vacancy_ = std::make_shared<VacancyWatch>(line(), term_.key, [this] {
+      if (is_asking_ || has_ended() || term_.lease != agent().presence().lease()) return;
+      stop_waiting();
+      take_lead();
+    });
+    vacancy_->look();
   }
 
   void join_queue() {
@@ -148,6 +211,7 @@ class Candidacy final : public Source {
     if (reply.ok()) {
       term_.number = reply.answer().revision;
       has_won_ = true;
+      watch_vacancy(false);
       leave_queue();
       return end(DIST_AGENT_INVALID_ARGUMENT, "the term was taken already");
     }
@@ -219,6 +283,7 @@ class Candidacy final : public Source {
 
   void clean_up() {
     stop_waiting();
+    watch_vacancy(false);
     line().cancel(deadline_timer_);
     if (is_asking_) return;
     leave_queue();
@@ -233,6 +298,7 @@ class Candidacy final : public Source {
   std::string queue_key_;  // empty: it is not queued
   machine::Revision looked_at_;
   Line::Timer deadline_timer_, pause_;
+  std::shared_ptr<VacancyWatch> vacancy_;  // while another waiter is ahead
   std::uint64_t watch_tag_ = 0;
   bool is_asking_ = false, has_won_ = false;
   bool may_hold_key_ = false;  // the leader's, and the program does not have the term

@@ -93,7 +93,7 @@ TEST(Leaders, WithoutRivalsNeedOneReadAndOneWriteEvenWithoutTime) {
             (Leaders::Requests{{Kind::kRange, 1}, {Kind::kCompareAndSwap, 1}}));
 }
 
-TEST(Leaders, AHandoverCostsTheSameWithAnyNumberOfWaiters) {
+TEST(Leaders, AHandoverIsThreeWritesWithAnyNumberOfWaiters) {
   for (const std::size_t count : {2, 200}) {
     Leaders world;
     Term term = world.win(world.ask(world.hire()));
@@ -101,12 +101,13 @@ TEST(Leaders, AHandoverCostsTheSameWithAnyNumberOfWaiters) {
     for (Agent*& agent : agents) agent = &world.hire();
     std::vector<Candidacy> queue;
     for (std::size_t i = 0; i < count; ++i) queue.push_back(world.ask(*agents[i % agents.size()]));
-    const Leaders::Requests expected = {{Kind::kCompareAndSwap, 2},
-                                        {Kind::kDelete, 1},
-                                        {Kind::kWatch, 2},
-                                        {Kind::kRange, 1},
-                                        {Kind::kGet, 1}};
-    EXPECT_EQ(world.requests_of([&] { world.hand_over(term, queue.front()); }), expected);
+    auto cost = world.requests_of([&] {
+      for (std::size_t i = 0; i < 2; ++i) world.hand_over(term, queue[i]);
+      world.run_for(seconds(3));
+    });
+    EXPECT_EQ(cost[Kind::kCompareAndSwap] + cost[Kind::kDelete] + cost[Kind::kPut], 2 * 3U);
+    EXPECT_LE(cost[Kind::kWatch] + cost[Kind::kGet] + cost[Kind::kRange], 2 * (4 + count))
+        << "each waiter looks once for a vacancy, not once for each handover";
     EXPECT_EQ(world.requests_of([&] { world.run_for(Line::kPatience + seconds(1)); }),
               Leaders::Requests{});
   }
@@ -134,6 +135,29 @@ TEST(Leaders, AWaiterThatLeavesHoldsUpNobody) {
       for (const Candidacy& next : queue) ASSERT_NO_FATAL_FAILURE(world.hand_over(term, next));
       EXPECT_TRUE(world.run_until([&] { return world.keys() == 1; }));
     }
+  }
+}
+
+TEST(Leaders, WaitersOnANodeThatIsStoppedOnPurposeHoldUpOthersOnlyBriefly) {
+  Leaders world;
+  world.names_programs = true;
+  const auto stopped = static_cast<std::uint16_t>(world.cluster.leader() == 2 ? 3 : 2);
+  Term term = world.win(world.ask(world.open("leader", 1)));
+  const Candidacy first = world.ask(world.open("first", stopped));
+  const Candidacy second = world.ask(world.open("second", stopped));
+  const Candidacy other = world.ask(world.open("other", 1));
+  world.cluster.replica(stopped).leave();
+  world.run_for(seconds(1));
+  world.cluster.kill(stopped);
+  world.run_for(seconds(10));
+  ASSERT_EQ(world.keys(), 4U);
+  const Nanos began = world.now();
+  ASSERT_NO_FATAL_FAILURE(world.hand_over(term, other));
+  EXPECT_LT(world.now() - began, seconds(5));
+  world.cluster.start(stopped);
+  for (const Candidacy& next : {first, second}) {
+    world.run_for(seconds(5));
+    ASSERT_NO_FATAL_FAILURE(world.hand_over(term, next));
   }
 }
 
