@@ -224,10 +224,11 @@ void Presence::enter() {
   if (!std::exchange(has_entered_, true)) grant();
 }
 
-dist_agent_error_t Presence::await_name(Nanos deadline) {
+dist_agent_error_t Presence::await_name(Nanos deadline, const std::function<bool()>& is_cancelled) {
   enter();
-  const auto error = line_.wait(changed_, deadline, [this] {
-    return is_named_ || trouble_.error == DIST_REGISTRY_NO_CONSENSUS || is_refusal(trouble_.error);
+  const auto error = line_.wait(changed_, deadline, [&] {
+    return is_named_ || (is_cancelled && is_cancelled()) ||
+           trouble_.error == DIST_REGISTRY_NO_CONSENSUS || is_refusal(trouble_.error);
   });
   if (error == DIST_AGENT_INTERRUPTED) return error;
   if (is_named_) return DIST_AGENT_OK;

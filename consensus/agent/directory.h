@@ -131,7 +131,9 @@ class Presence {
   void enter();
   // Revokes the lease.
   void leave();
-  dist_agent_error_t await_name(Nanos deadline);
+  dist_agent_error_t await_name(Nanos deadline, const std::function<bool()>& is_cancelled = {});
+  // After a change of `is_cancelled`.
+  void wake_waiters() { changed_.notify_all(); }
   // A key stays until it is withdrawn as often as it was wanted. `type` is that of its address.
   void want(const std::string& key, std::uint32_t type);
   // Wants it, waits until it is written, and calls spread_keys(). An error withdraws it.

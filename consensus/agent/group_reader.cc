@@ -47,9 +47,12 @@ void GroupReader::settle(const machine::Settlement& settlement, std::uint64_t en
   if (settlement.verdict == Verdict::kRetry) wait_for_settlements();
 }
 
-void GroupReader::touch(Nanos subscribed_for) {
+void GroupReader::touch(Nanos subscribed_for, machine::LeaseId lease) {
   Batch& batch = open_batch();
-  if (subscribed_for != Nanos{}) batch.subscribed_for = subscribed_for;
+  if (subscribed_for == Nanos{}) return;
+  batch.subscribed_for = subscribed_for;
+  batch.subscriber = lease;
+  bound_by_ = machine::kNoLease;
 }
 
 void GroupReader::after_settled(OnSettled on_settled) {
@@ -139,6 +142,9 @@ void GroupReader::acknowledge(Buffer settlements) {
   const auto sent = std::make_shared<const Buffer>(std::move(settlements));
   const auto on_end = [self = shared_from_this(), sent](const RegistryEnd& end) {
     const machine::Answer answer = end.reader().answer();
+    const auto has_touch = [](const Batch& one) { return one.subscribed_for != Nanos{}; };
+    if (answer.value == 1 && std::ranges::count_if(self->batches_, has_touch) == 1)
+      self->bound_by_ = self->batches_.front().subscriber;
     if (end.error != DIST_REGISTRY_OK || !answer.more) return self->end_batch(end.error);
     Buffer rest;
     std::uint32_t number = 0;
@@ -152,6 +158,7 @@ void GroupReader::acknowledge(Buffer settlements) {
                          .key = bytes_in(stream_),
                          .end = bytes_in(group_),
                          .value = *sent,
+                         .lease = batch.subscriber,
                          .time = batch.subscribed_for}},
             on_end);
 }

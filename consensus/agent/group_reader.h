@@ -72,8 +72,10 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   // Its `error` outlives the reader. With one, a job that ends has failed.
   // Unless `entry_time_ns` is 0, it is dropped if the entry has another time. That costs a read.
   void settle(const machine::Settlement& settlement, std::uint64_t entry_time_ns = 0);
-  // Keeps the group from being idle. Not 0: it has a subscriber for so long.
-  void touch(Nanos subscribed_for);
+  // Keeps the group from being idle. Not 0: it has a subscriber for so long, or as long as
+  // `lease` lasts once bound_by() returns that.
+  void touch(Nanos subscribed_for, machine::LeaseId lease = {});
+  machine::LeaseId bound_by() const { return bound_by_; }
   // Calls back when the cluster has applied all settlements so far, or has failed to.
   void after_settled(OnSettled on_settled);
   // During on_delivered(): the entries that the group has missed before these.
@@ -91,6 +93,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   struct Batch {
     std::vector<QueuedSettlement> settlements;
     Nanos subscribed_for;
+    machine::LeaseId subscriber;
     std::vector<OnSettled> waiters;
     bool is_sent = false;
     std::uint32_t restores = 0;  // of the line, when the batch was opened
@@ -137,6 +140,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   void discard_ahead();
 
   Line& line_;
+  machine::LeaseId bound_by_;
   Appenders& appenders_;
   const std::string name_, stream_, group_;
   Host* host_;

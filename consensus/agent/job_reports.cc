@@ -90,11 +90,7 @@ void JobReports::stage(Row row) {
     if (!staging->whole.empty()) agent_.appenders().discard(staging->whole);
     if (staging->error != DIST_AGENT_FULL)
       return agent_.line().later(Line::kRetryPause, [kept, staging] { kept->stage(staging->row); });
-    if (!staging->row.is_unstored) {
-      const auto end = machine::item_in<machine::Settlement>(staging->row.bytes);
-      add_and_send(
-          row_of(staging->row.hold, {.position = end.position, .verdict = Verdict::kUnstored}));
-    }
+    if (!staging->row.is_unstored) report_unstored(staging->row);
     wait_for_space(staging->row);
   };
   const Nanos deadline = agent_.line().now() + Line::kPatience;
@@ -197,6 +193,14 @@ bool JobReports::take_results_out() {
   return true;
 }
 
+void JobReports::report_unstored(const Row& results) {
+  machine::for_each_item<machine::Settlement>(results.bytes, [&](const machine::Settlement& job) {
+    add_row(row_of(results.hold, {.position = job.position, .verdict = Verdict::kUnstored}));
+    return true;
+  });
+  send();
+}
+
 // The member refuses such a report by itself while a disk is full, so a try costs no log entry.
 void JobReports::wait_for_space(Row row) {
   constexpr Nanos kPauseMax = seconds(1);
@@ -206,8 +210,17 @@ void JobReports::wait_for_space(Row row) {
   pause_ = std::clamp(pause_ * 2, Line::kRetryPause, kPauseMax);
   agent_.line().later(pause_, [reports = shared_from_this()] {
     reports->has_timer_ = false;
+    reports->extend_unstored();
     reports->offer_again(1);
   });
+}
+
+// Also often enough for the usual timeout, which is all that such a job gets at level 7.
+void JobReports::extend_unstored() {
+  const Nanos now = agent_.line().now();
+  if (now < extend_at_) return;
+  extend_at_ = now + machine::kUnstoredTimeout / 12;
+  for (const Row& row : waiting_) report_unstored(row);
 }
 
 void JobReports::offer_again(std::size_t rows) {

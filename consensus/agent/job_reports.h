@@ -2,7 +2,7 @@
 // is in flight share the next one. Requests keep this object alive.
 //
 // A job is done only when its result is stored. If there is no space for that, the result stays
-// here and is offered again, while the cluster holds the job without a timeout.
+// here and is offered again, while the job is extended.
 #pragma once
 
 #include "consensus/agent/agent.h"
@@ -50,7 +50,9 @@ class JobReports final : public std::enable_shared_from_this<JobReports> {
   void on_reply(const RegistryEnd& end);
   void end_first(bool is_whole);
   bool take_results_out();
+  void report_unstored(const Row& results);
   void wait_for_space(Row row);
+  void extend_unstored();
   void offer_again(std::size_t rows);
 
   Agent& agent_;
@@ -59,6 +61,7 @@ class JobReports final : public std::enable_shared_from_this<JobReports> {
   std::deque<Row> waiting_;  // for space
   std::uint32_t unstored_ = 0;
   Nanos pause_;  // until the first of them is offered again
+  Nanos extend_at_;
   bool has_timer_ = false;
   std::uint64_t confirmed_ = 0, last_return_ = 0;  // requests
   bool is_sending_ = false;

@@ -110,7 +110,8 @@ void RouteLease::grant() {
       on_end, kRouteLeaseTime);
 }
 
-// A renewal may be lost with a leader, so the next one does not wait for it.
+// A renewal may be lost with a leader, so the next one does not wait for it. Its reply has the
+// registry's revision, so the copy needs a read only if some key has changed.
 void RouteLease::renew(machine::LeaseId lease) {
   if (lease != lease_) return;
   const auto on_end = [this, lease, asked_at = line_.now()](const RegistryEnd& end) {
@@ -121,12 +122,14 @@ void RouteLease::renew(machine::LeaseId lease) {
     }
     if (end.error != DIST_REGISTRY_OK) return;
     lease_until_ = std::max(lease_until_, asked_at + kRouteLeaseTime);
+    const bool is_quiet = end.reader().answer().revision.value + 1 == next_.number;
+    if (is_quiet) copy_until_ = std::max(copy_until_, asked_at + kRouteLeaseTime);
     set_valid_until();
+    is_quiet ? watch() : read();
   };
   line_.renew(lease, on_end, kRouteLeaseTime);
   line_.later(kRenewalInterval, [this, lease] { renew(lease); });
   write_key();
-  read();
 }
 
 // The machine records no changes for a publisher that it does not know.

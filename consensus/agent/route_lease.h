@@ -1,6 +1,7 @@
 // Lets a publisher remember that no stream stores a subject (consensus/machine/routes.h).
 //
-// The copy may be used for kRouteLeaseTime after a read of the changes began. Its holder registers
+// The copy may be used for kRouteLeaseTime after a read of the changes began, or a renewal
+// that showed none. Its holder registers
 // a key, with the revision up to which it has applied them:
 //
 //   ringroad/publishers/NAME LEASE = REVISION
@@ -41,6 +42,7 @@ class RouteLease {
   // Gives the lease up for good.
   void stop();
   bool is_started() const { return !name_.empty(); }
+  machine::LeaseId lease() const { return lease_; }
   Nanos valid_until() const { return valid_until_; }
 
  private:

@@ -10,7 +10,8 @@
 // the leader's. A handover is three writes.
 //
 // The first waiter may be dead, or on a stopped node, while its lease lasts. So the others also
-// look at the leader's key after it has changed, and take it out of turn if it stays vacant.
+// look at the leader's key after it has changed, and take it out of turn if it stays vacant, or is
+// vacant at their deadline.
 //
 // The queue only decides who tries next. The leader's key alone excludes others, also agents of
 // 0.5.0, which do not queue.
@@ -50,7 +51,7 @@ void delete_key(const std::shared_ptr<Agent>& agent, const std::string& key,
 }
 
 // Tells when a key has been absent for a while. It asks nothing while the key stays as it is, and
-// looks only once in that while if it keeps changing.
+// looks only once a second if it keeps changing.
 class VacancyWatch : public std::enable_shared_from_this<VacancyWatch> {
  public:
   VacancyWatch(Line& line, std::string key, std::function<void()> on_vacant)
@@ -72,7 +73,10 @@ class VacancyWatch : public std::enable_shared_from_this<VacancyWatch> {
     tag_ = await_key_change(line_, bytes_in(key_), end.reader().answer().revision,
                             std::bind_front(&VacancyWatch::look_later, shared_from_this()));
     if (!is_absent) return;
-    timer_ = line_.at(after_a_while(), [self = shared_from_this()] {
+    // A live waiter takes its turn far sooner, and a dead one with the usual lease has left by
+    // then.
+    const Nanos vacant_at = line_.now() + milliseconds(3500) + line_.write_time() * 4;
+    timer_ = line_.at(vacant_at, [self = shared_from_this()] {
       self->look_later();
       self->on_vacant_();
     });
@@ -80,14 +84,13 @@ class VacancyWatch : public std::enable_shared_from_this<VacancyWatch> {
   void look_later() {
     cancel();
     if (on_vacant_)
-      timer_ = line_.at(after_a_while(), std::bind_front(&VacancyWatch::look, shared_from_this()));
+      timer_ = line_.at(line_.now() + seconds(1),
+                        std::bind_front(&VacancyWatch::look, shared_from_this()));
   }
   void cancel() {
     line_.forget(std::exchange(tag_, 0));
     line_.cancel(timer_);
   }
-  // Far longer than a live waiter needs to take its turn.
-  Nanos after_a_while() const { return line_.now() + kRequestTimeout + line_.write_time() * 4; }
 
   Line& line_;
   const std::string key_;
@@ -117,7 +120,8 @@ class Candidacy final : public Source {
 
   dist_agent_error_t await(Term& term) {
     if (term_.lease == machine::kNoLease) {
-      if (const auto error = agent().presence().await_name(deadline_)) return error;
+      const auto error = agent().presence().await_name(deadline_, [this] { return is_closed(); });
+      if (error != DIST_AGENT_OK && !is_closed()) return error;
     }
     MessagePointer none;
     const dist_agent_error_t error = next(deadline_in(-1, line().now()), none);
@@ -155,7 +159,7 @@ class Candidacy final : public Source {
   void on_waiter_ahead(const Reply& reply) {
     if (!reply.ok()) return on_error(reply);
     machine::KeyItem ahead;
-    const bool has_waiter = reply.reader().take(ahead);
+    const bool has_waiter = has_last_try_ = reply.reader().take(ahead);
     if (!is_queued()) {
       looked_at_ = reply.answer().revision;
       return has_waiter ? join_queue() : take_lead();
@@ -217,6 +221,7 @@ class Candidacy final : public Source {
     }
     if (reply.error == DIST_REGISTRY_COMPARE_FAILED) {
       may_hold_key_ = false;
+      if (is_overdue()) return time_out();
       return is_queued() ? advance() : join_queue();
     }
     if (std::exchange(may_hold_key_, false) && reply.error != DIST_REGISTRY_DENIED) resign(term_);
@@ -273,7 +278,11 @@ class Candidacy final : public Source {
   }
 
   void time_out() {
-    if (!has_ended()) fail_with(DIST_AGENT_TIMEOUT, "another agent leads " + name_);
+    if (has_ended()) return;
+    if (!std::exchange(has_last_try_, false) || term_.lease != agent().presence().lease())
+      return fail_with(DIST_AGENT_TIMEOUT, "another agent leads " + name_);
+    stop_waiting();
+    take_lead();
   }
 
   void fail_with(dist_agent_error_t error, const std::string& why) {
@@ -290,7 +299,10 @@ class Candidacy final : public Source {
     if (std::exchange(may_hold_key_, false)) resign(term_);
   }
 
-  void on_close() override { clean_up(); }
+  void on_close() override {
+    clean_up();
+    agent().presence().wake_waiters();
+  }
 
   const std::string name_;
   const Nanos deadline_;
@@ -301,6 +313,7 @@ class Candidacy final : public Source {
   std::shared_ptr<VacancyWatch> vacancy_;  // while another waiter is ahead
   std::uint64_t watch_tag_ = 0;
   bool is_asking_ = false, has_won_ = false;
+  bool has_last_try_ = false;  // a waiter is ahead, so it does not know whether anyone leads
   bool may_hold_key_ = false;  // the leader's, and the program does not have the term
 };
 

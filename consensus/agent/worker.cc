@@ -210,6 +210,7 @@ void Worker::on_take(Message& request) {
   }
   has_returned_ = false;
   request.started_at = last_start_ = line().now();
+  check_soon(last_start_);
   ++running_;
 }
 

@@ -75,6 +75,8 @@ class Worker final : public RequestSource {
   void send_extension(Message& job) override;
   void renew(Message& job, Nanos now);
   bool has_jobs() const { return is_taking_ || (is_closed() ? running_ : open_) > 0; }
+  bool counts_as_started(const Message& job) const;
+  void check_soon(Nanos now);
   void check_after(Nanos pause);
   void check();
   void await_revocation();

@@ -10,8 +10,6 @@ namespace ringroad::agent {
 
 namespace {
 
-// Jobs that are done sooner cost no query for revocations and their queue's timeout.
-constexpr Nanos kFirstCheck = milliseconds(20);
 constexpr std::uint32_t kTicketFirst = 1U << 31;
 
 }  // namespace
@@ -87,7 +85,7 @@ void Worker::on_claimed(const machine::Claimed& claimed, Batch batch, std::uint6
   batch.claimed_at = line().now();
   latest_hold_ = batch.hold;
   batch_ = std::move(batch);
-  if (!check_timer_) check_after(kFirstCheck);
+  if (!check_timer_) check_soon(batch_.claimed_at);
   std::vector<std::uint64_t> retried(jobs.attempt > 1 ? jobs.count : 0);
   std::iota(retried.begin(), retried.end(), jobs.first);
   const auto worker = self<Worker>();

@@ -10,8 +10,9 @@ namespace ringroad::agent {
 void Worker::on_start(Message& request) {
   if (request.kind != DIST_AGENT_JOB) return;
   const Nanos now = line().now();
+  const bool was_reported_unstarted = request.is_ahead && request.extended_at > request.started_at;
   request.started_at = now;
-  if (!timeout_.extends_at_start(now - request.extended_at)) return;
+  if (!was_reported_unstarted && !timeout_.extends_at_start(now - request.extended_at)) return;
   renew(request, now);
   reports_->send();
 }
@@ -21,16 +22,27 @@ void Worker::send_extension(Message& job) {
   go_on();
 }
 
+// A job that runs alone may kill the program before the report of its start is out.
+bool Worker::counts_as_started(const Message& job) const {
+  return job.progress.has_started() || (job.position == alone_ && job.taken_slot);
+}
+
 void Worker::renew(Message& job, Nanos now) {
   using machine::Verdict;
   job.extended_at = now;
-  job.is_ahead = !job.progress.has_started();
+  job.is_ahead = !counts_as_started(job);
   report(job, job.is_reserved ? Verdict::kWaiting
               : job.is_ahead  ? Verdict::kAhead
                               : Verdict::kWorking);
 }
 
 // ---- its own timer ----
+
+// Jobs that are done sooner cost no query for revocations and their queue's timeout.
+void Worker::check_soon(Nanos now) {
+  constexpr Nanos kPause = milliseconds(20);
+  if (!check_timer_ || check_timer_->first > now + kPause) check_after(kPause);
+}
 
 void Worker::check_after(Nanos pause) {
   if (check_timer_) line().cancel(*check_timer_);
@@ -62,7 +74,7 @@ void Worker::extend_running(Nanos now) {
     if (job->kind != DIST_AGENT_JOB || job->progress.is_revoked()) continue;
     const bool has_started = job->progress.has_started();
     const Nanos age = now - job->extended_at;
-    if (job->is_ahead == has_started ||
+    if (job->is_ahead == counts_as_started(*job) ||
         (job->run_until != kNever
              ? timeout_.extends_waiting(age)
              : timeout_.extends_running(age, now - job->started_at, has_started)))

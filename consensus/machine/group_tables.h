@@ -18,6 +18,9 @@ struct GroupRecord {
   // From level 6 on. If not empty, `remaining` lacks this subject and all later ones.
   Blob uncounted_subject = {};
   Nanos expires_at = kNever, subscribed_until = {};  // in uptime (downtime.h)
+  // From level 8 on. While one of these leases lasts, the group has a subscriber and is not idle.
+  static constexpr std::size_t kSubscribersMax = 8;
+  std::vector<LeaseId> subscribers = {};
   bool is_contended = false;
   // Of a named follower's group: entries that went unacknowledged, and whose report no reader has
   // acknowledged yet. `reported` of them are reported with the pending entry `reported_at`.

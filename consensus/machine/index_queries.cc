@@ -81,7 +81,11 @@ Answer query_group(const State& state, const Stream& stream, const Request& requ
     if (offers.empty() && !answer.more) return answer;
     next.number = record->missed - record->reported;
   }
-  if (!out.add(group.describe(state.clock))) return {.status = Status::kTooLarge};
+  GroupItem item = group.describe(state.clock);
+  item.has_subscriber |= std::ranges::any_of(record->subscribers, [&](LeaseId lease) {
+    return state.registry.leases().find(lease) != nullptr;
+  });
+  if (!out.add(item)) return {.status = Status::kTooLarge};
   for (const OfferItem& offer : offers) {
     if (!out.add(offer)) break;
   }

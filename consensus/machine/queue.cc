@@ -197,7 +197,11 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
   tables_.work.add(2 * kLookupWork);
   if (ends_job(job.verdict)) {
     const bool had_record = tables_.jobs.take({queue_.id, job.position}).has_value();
-    if (!end_hold(job.position, lease) && !had_record) return planted(Bug::kResultRepeated);
+    const auto ended = end_hold(job.position, lease);
+    if (!ended && !had_record) return planted(Bug::kResultRepeated);
+    // The worker may run a later attempt of the same job.
+    if (ended && ended->lease == lease && ended->ticket != job.attempt)
+      news_.revoked.push_back({queue_.id, lease});
     erase({job.position, job.position}, pieces_bytes);
     count(lease, job.verdict == Verdict::kDone   ? Outcome::kSuccess
                  : job.verdict == Verdict::kDead ? Outcome::kFailure
@@ -346,7 +350,8 @@ void Queue::set_phase(JobHold& hold, JobHold::Phase phase) {
   queue_.unstored_jobs -= hold.phase == JobHold::Phase::kUnstored ? 1 : 0;
   queue_.unstored_jobs += is_unstored ? 1 : 0;
   hold.phase = phase;
-  hold.due = is_unstored ? kNever : timeout_at();
+  hold.due =
+      std::max(timeout_at(), is_unstored ? tables_.uptime(now_) + kUnstoredTimeout : Nanos{});
 }
 
 // `by` is the worker whose report ends it. Another holder has to be told.

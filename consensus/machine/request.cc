@@ -266,7 +266,7 @@ bool index_body_makes_sense(const Request& r, Level level) {
       return uses(kId | kEnd, kRevision | kValue | (rules_of(level).reports_gaps ? kAt : 0)) &&
              (r.value.empty() || is_row<OfferItem>(r.value, kTakenMax));
     case Kind::kAcknowledge:
-      return uses(kEnd, kValue | kTime) && r.time >= Nanos{} && r.time <= kTimeToLiveMax &&
+      return uses(kEnd, kValue | kTime | kLease) && r.time >= Nanos{} && r.time <= kTimeToLiveMax &&
              (r.value.empty() || are_settlements(r.value, kScanMax));
     case Kind::kDescribeIndex:
       return uses(0, kAt);

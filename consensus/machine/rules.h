@@ -77,6 +77,7 @@ struct Rules {
   // A job that may not have started, or whose result found no space, keeps its attempts (queue.h).
   bool tracks_starts = false;
   bool remembers_job_ids = false;  // so that an expired result differs from an unknown id
+  bool binds_groups = false;       // a lease stands for a group's subscriber (group_tables.h)
 };
 
 constexpr Rules rules_of(Level level) {
@@ -107,7 +108,8 @@ constexpr Rules rules_of(Level level) {
           .erases_payloads = level >= kLevelKnown,
           .ends_jobs_once = level >= kLevelKnown,
           .tracks_starts = level >= kLevelKnown,
-          .remembers_job_ids = level >= kLevelKnown};
+          .remembers_job_ids = level >= kLevelKnown,
+          .binds_groups = level >= kLevelKnown};
 }
 
 }  // namespace ringroad::machine

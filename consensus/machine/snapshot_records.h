@@ -450,12 +450,19 @@ void code(C& c, R& r) {
   }
   code_nanos(c, g.expires_at);
   code_nanos(c, g.subscribed_until);
-  constexpr unsigned kContended = 1, kCounting = 2, kMissed = 4;
+  constexpr unsigned kContended = 1, kCounting = 2, kMissed = 4, kBound = 8;
   unsigned flags = (g.is_contended ? kContended : 0) |
-                   (g.uncounted_subject.size() > 0 ? kCounting : 0) | (g.missed > 0 ? kMissed : 0);
-  code_enum(c, flags, 8);
+                   (g.uncounted_subject.size() > 0 ? kCounting : 0) | (g.missed > 0 ? kMissed : 0) |
+                   (g.subscribers.empty() ? 0 : kBound);
+  code_enum(c, flags, 16);
   if constexpr (C::kReads) g.is_contended = (flags & kContended) != 0;
   if ((flags & kCounting) != 0) code_name(c, g.uncounted_subject, kSubjectBytesMax);
+  if ((flags & kBound) != 0) {
+    auto count = static_cast<unsigned>(g.subscribers.size() - 1);
+    code_enum(c, count, GroupRecord::kSubscribersMax);
+    if constexpr (C::kReads) g.subscribers.resize(count % GroupRecord::kSubscribersMax + 1);
+    for (auto& lease : g.subscribers) code_id(c, lease);
+  }
   if ((flags & kMissed) == 0) return;
   for (auto* field : {&g.missed, &g.reported, &g.reported_at}) c.number(*field);
   if constexpr (C::kReads) c.require(g.missed > 0 && g.reported <= g.missed);

@@ -25,7 +25,7 @@ struct JobHold {
     kStarted,
     // From level 8 on. If the worker is lost, the job may have run, but gets another attempt.
     kAhead,
-    kUnstored,  // and it has no timeout
+    kUnstored,  // it has kUnstoredTimeout at least
   };
 
   std::uint32_t attempt = 0;

@@ -157,6 +157,8 @@ inline constexpr std::size_t kJobErrorBytesMax = 512;
 // As a delay: it grows with the attempts (dispatch.h).
 inline constexpr Nanos kBackoff{-1};
 
+// A worker repeats kUnstored well within this time. If it cannot, another worker gets the job.
+inline constexpr Nanos kUnstoredTimeout = seconds(60);
 constexpr bool is_dead(Verdict verdict) {
   return verdict == Verdict::kDead || verdict == Verdict::kRejected;
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "dataplane/base/text_bytes.h"
+
 namespace ringroad::machine {
 
 namespace {
@@ -23,6 +25,8 @@ std::uint64_t memory_of(const IdempotencyKeys::Key& key) {
 std::uint64_t memory_of(const Task& task) {
   return Tasks::kRowBytes + blob_bytes(task.text.size()) + blob_bytes(task.name.size());
 }
+
+bool is_set_aside(const JobRecord& job) { return job.is_spent || job.phase == Phase::kInGroup; }
 
 Nanos timer_of(const JobRecord& record) {
   return record.phase == Phase::kUndated ? kNotDated : record.due;
@@ -66,6 +70,7 @@ void JobRecords::add(const Key& key, Value record) {
   record.is_spent = record.is_spent && record.phase == Phase::kReady;
   if (record.is_spent) spent_.insert(key);
   if (record.phase < Phase::kReady) ++delayed_[key.first];
+  if (is_set_aside(record)) ++set_aside_[key.first];
   if (record.attempts + record.passes > 0) ++returned_[key.first];
   count_row(1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
   if (record.phase < Phase::kReady) timers_.insert({timer_of(record), key});
@@ -78,6 +83,7 @@ void JobRecords::erase(Map::Iterator at) {
   error_bytes_ -= record.error.size();
   if (record.is_spent) spent_.erase(key);
   if (record.phase < Phase::kReady && --delayed_[key.first] == 0) delayed_.erase(key.first);
+  if (is_set_aside(record) && --set_aside_[key.first] == 0) set_aside_.erase(key.first);
   if (record.attempts + record.passes > 0 && --returned_[key.first] == 0)
     returned_.erase(key.first);
   count_row(-1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
@@ -94,6 +100,11 @@ std::uint64_t JobRecords::returned(StreamId queue) const {
 std::uint64_t JobRecords::delayed(StreamId queue) const {
   const auto at = delayed_.find(queue);
   return at == delayed_.end() ? 0 : at->second;
+}
+
+std::uint64_t JobRecords::set_aside(StreamId queue) const {
+  const auto at = set_aside_.find(queue);
+  return at == set_aside_.end() ? 0 : at->second;
 }
 
 std::optional<JobRecord> JobRecords::take(const Key& key) {
@@ -223,11 +234,15 @@ void IdempotencyKeys::erase(Map::Iterator at) {
   map_.erase(at);
 }
 
-void IdempotencyKeys::forget_job(const EntryKey& job) {
+void IdempotencyKeys::forget_job(const EntryKey& job, bool keeps_resubmitted) {
   const auto expiry = expiry_of_job_.find(job);
   if (expiry == expiry_of_job_.end()) return;
   const auto name = by_expiry_.find({expiry->second, job});
-  if (name != by_expiry_.end()) erase(map_.find(Key{job.first, name->second}));
+  if (name == by_expiry_.end() ||
+      (keeps_resubmitted && text_in(name->second.bytes()).starts_with(kResubmitKeys))) {
+    return;
+  }
+  erase(map_.find(Key{job.first, name->second}));
 }
 
 void IdempotencyKeys::on_clock(Nanos now) {

@@ -75,6 +75,8 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   // The records of jobs that a worker has given back.
   std::uint64_t returned(StreamId queue) const;
   std::uint64_t delayed(StreamId queue) const;
+  // Those that no worker can claim, since they are spent or a consumer group has them.
+  std::uint64_t set_aside(StreamId queue) const;
   const absl::btree_set<Key>& spent() const { return spent_; }
 
   void add(const Key& key, Value record);
@@ -84,7 +86,7 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   absl::btree_set<std::pair<Nanos, Key>> timers_;
   absl::btree_set<std::tuple<StreamId, Nanos, std::uint64_t>> ready_;
   std::uint64_t error_bytes_ = 0;
-  std::map<StreamId, std::uint64_t> returned_, delayed_;
+  std::map<StreamId, std::uint64_t> returned_, delayed_, set_aside_;
   absl::btree_set<Key> spent_;
 };
 
@@ -123,8 +125,9 @@ class IdempotencyKeys : public StreamTable<NameInStream, IdempotencyRecord, Name
   void on_clock(Nanos now);
   // For an older entry, which may have another key with the same expiry.
   void add_unless_taken(const Key& key, Value record);
-  // Frees the key of that job, if it has one.
-  void forget_job(const EntryKey& job);
+  // Frees the key of that job, if it has one. With `keeps_resubmitted`, not the key that keeps a
+  // dead letter from being resubmitted twice.
+  void forget_job(const EntryKey& job, bool keeps_resubmitted);
 
   void add(const Key& key, Value record);
   void erase(Map::Iterator at);

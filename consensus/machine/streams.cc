@@ -338,7 +338,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
   if (at == map_.end()) return {.status = Status::kNotFound};
   if (request.kind != Kind::kRemoveStream && tables_.tasks.has(at->second.id, TaskKind::kImport))
     return rejected(Rejection::kNoIndex);
-  if (is_of_index(request.kind)) return execute_on_index(at, request, index, now);
+  if (is_of_index(request.kind)) return execute_on_index(at, request, index, now, leases);
   switch (request.kind) {
     case Kind::kPublish:
     case Kind::kPost:

@@ -232,10 +232,12 @@ class Streams {
   // streams_index.cc
   Answer declare_index(const Request& request, Index index, Nanos now);
   void remove_gateway_groups(Map::Iterator at, Nanos now);
-  Answer execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now);
+  Answer execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now,
+                          const Leases& leases);
   Answer backfill(Stream& stream, const Request& request, Nanos now);
   void complete_index(Stream& stream, Nanos now);
   Answer declare_group(Stream& stream, const Request& request, Index index, Nanos now);
+  bool bind_subscriber(const Request& request, const Leases& leases);
   Answer use_group(Map::Iterator at, const Request& request, Index index, Nanos now);
   Answer append_indexed(Stream& stream, Entries& entries, const PostItem& item,
                         const PostTerms& terms, std::uint64_t pieces_bytes, Nanos now);
@@ -244,7 +246,7 @@ class Streams {
 
   // streams_clock.cc
   void expire_rows(Nanos now);
-  void expire_index_rows(Nanos now);
+  void expire_index_rows(Nanos now, const Leases& leases);
   StreamId check_due(std::pair<Nanos, Blob> after, Nanos until, Nanos now, const Leases& leases);
   void check_stream(const Blob& name, Nanos now, const Leases& leases);
 

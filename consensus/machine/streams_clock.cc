@@ -10,7 +10,7 @@ namespace ringroad::machine {
 
 void Streams::on_clock(Nanos now, const Leases& leases) {
   expire_rows(now);
-  expire_index_rows(now);
+  expire_index_rows(now, leases);
   if (!tables_.work.is_bounded()) {
     std::vector<Blob> names;
     std::uint32_t aged = 0;
@@ -113,7 +113,7 @@ void Streams::expire_rows(Nanos now) {
   });
 }
 
-void Streams::expire_index_rows(Nanos now) {
+void Streams::expire_index_rows(Nanos now, const Leases& leases) {
   // False: the stream is gone, and its rows are about to go.
   const auto change_owner = [&](StreamId id, absl::FunctionRef<void(Stream&)> with) {
     const auto name = names_.find(id);
@@ -152,6 +152,14 @@ void Streams::expire_index_rows(Nanos now) {
   for (std::uint32_t i = 0; i < kExpirationsMax; ++i) {
     const auto group = tables_.groups.first_idle(tables_.uptime(now));
     if (group == tables_.groups.map().end() || !tables_.work.allows_more()) break;
+    // The subscriber may have died only just now, so its clients get the whole time to come back.
+    if (!group->second.subscribers.empty()) {
+      GroupRecord& record = tables_.groups.map().change(group);
+      std::erase_if(record.subscribers, [&](LeaseId one) { return leases.find(one) == nullptr; });
+      tables_.groups.renew(record, tables_.uptime(now));
+      tables_.work.add(kRowWork);
+      continue;
+    }
     const auto remove = [&](Stream& stream) { Group(stream, tables_, news_, now, group).remove(); };
     if (!change_owner(group->first.first, remove)) tables_.groups.erase(group);
   }

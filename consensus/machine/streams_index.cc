@@ -188,9 +188,16 @@ void Streams::append_mirrored(Bytes name, Blob payload, const PostTerms& terms, 
   });
 }
 
-Answer Streams::execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now) {
-  if (request.kind == Kind::kDeliver || request.kind == Kind::kAcknowledge)
-    return use_group(at, request, index, now);
+Answer Streams::execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now,
+                                 const Leases& leases) {
+  if (request.kind == Kind::kDeliver || request.kind == Kind::kAcknowledge) {
+    Answer answer = use_group(at, request, index, now);
+    if (answer.status == Status::kOk && request.kind == Kind::kAcknowledge &&
+        request.lease != kNoLease && rules().binds_groups) {
+      answer.value = bind_subscriber(request, leases) ? 1 : 0;
+    }
+    return answer;
+  }
   if (request.after != 0 && request.after != at->second.id.value)
     return {.status = Status::kNotFound};
   return change(at, [&](Stream& stream) -> Answer {
@@ -260,6 +267,17 @@ Answer Streams::declare_group(Stream& stream, const Request& request, Index inde
               tables_.groups.map().find(std::pair{stream.id, request.end}));
   if (is_new || !request.has(kIfAbsent)) group.configure(declaration, is_new);
   return {.more = !group.view().is_counted()};
+}
+
+bool Streams::bind_subscriber(const Request& request, const Leases& leases) {
+  const auto group = tables_.groups.map().find(std::pair{find(request.key)->id, request.end});
+  std::vector<LeaseId>& bound = tables_.groups.map().change(group).subscribers;
+  std::erase_if(bound,
+                [&](LeaseId one) { return one == request.lease || leases.find(one) == nullptr; });
+  const bool binds = request.time >= seconds(1) && bound.size() < GroupRecord::kSubscribersMax &&
+                     leases.find(request.lease) != nullptr;
+  if (binds) bound.push_back(request.lease);
+  return binds;
 }
 
 // Readers that wait are woken only if the offers may have changed.

@@ -152,7 +152,8 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
         !queue.cancel(job.position, pieces_bytes)) {
       return false;
     }
-    if (rules().cancel_frees_key) tables_.keys.forget_job({id, job.position});
+    if (rules().cancel_frees_key)
+      tables_.keys.forget_job({id, job.position}, rules().ends_jobs_once);
     return true;
   };
   tables_.work.ensure(kBatchWork);

@@ -88,7 +88,9 @@ class Asker {
     machine::for_each_post(request.kind, request.value, [&](const machine::PostItem& item) {
       // It may go into a work queue that has the topic as a subject.
       const bool is_job = kind == "t/" && item.terms && machine::job_id_of(item.payload) != 0;
+      const bool deletes_letter = text_in(item.key).starts_with(machine::kResubmitKeys);
       return is_allowed = may_sign(item.payload) &&
+                          (!deletes_letter || may(Right::kServe, text_in(request.key).substr(2))) &&
                           (!is_job || may(Right::kCall, text_in(request.key).substr(2)));
     });
     return is_allowed;

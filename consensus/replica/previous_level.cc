@@ -139,6 +139,12 @@ std::vector<std::byte> for_previous_level(const machine::State& state,
     older.value = {};
     return bytes_of_request(older);
   }
+  if (request.kind == machine::Kind::kAcknowledge && request.lease != machine::kNoLease &&
+      !rules.binds_groups) {
+    machine::Request older = request;
+    older.lease = machine::kNoLease;
+    return bytes_of_request(older);
+  }
   if (request.kind == machine::Kind::kReport && !rules.tracks_starts)
     return report_with_old_verdicts(request);
   if (request.kind == machine::Kind::kBuryJob && !rules.ends_jobs_once)

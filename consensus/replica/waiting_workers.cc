@@ -45,8 +45,9 @@ class WaitingWorkers::Round {
 
   // At least one, since the queue has jobs.
   std::uint64_t claims_needed() const {
+    const machine::JobRecords& records = state_.streams.tables().jobs;
     const std::uint64_t unavailable =
-        stream_.held.size() + state_.streams.tables().jobs.delayed(stream_.id);
+        stream_.held.size() + records.delayed(stream_.id) + records.set_aside(stream_.id);
     const std::uint64_t ready = std::min(
         stream_.entries() - std::min(unavailable, stream_.entries()), stream_.starts_allowed());
     return std::max<std::uint64_t>((ready + queue_.window - 1) / queue_.window, 1);

@@ -50,6 +50,7 @@ Source Mailbox::attach(Source source) {
 
 Mailbox::Item Mailbox::item_of_call(Message call) {
   const std::string id = member_.quoter.make_id("call");
+  (void)call.start(member_.terms.hold);  // a revoked one goes by on_revoked()
   return {.kind = Kind::kCall,
           .heading = cat("Call ", id, " ", from_agent(call)),
           .message = std::move(call),
@@ -221,11 +222,10 @@ std::string Mailbox::advice() const {
   return open.empty() ? "" : cat("answer_call ", join(open, ", "), "; then ");
 }
 
-// A letter stays with this agent until its client has it. A revoked call goes by on_revoked().
-void Mailbox::show(Item& item, const Wait& wait) const {
+// A letter stays with this agent until its client has it.
+void Mailbox::show(Item& item, const Wait& wait) {
   item.showing.show(wait.request());
-  if (item.message)
-    (void)item.message->start(item.kind == Kind::kCall ? member_.terms.hold : kLetterHold);
+  if (item.kind == Kind::kLetter && item.message) (void)item.message->start(kLetterHold);
 }
 
 std::string Mailbox::show_news(const Wait& wait) {
@@ -284,9 +284,9 @@ std::string Mailbox::wait_for_messages(Wait& wait, Duration time) {
 }
 
 std::string Mailbox::adopt(Message call, const Wait& wait) {
+  const std::lock_guard lock(mutex_);
   Item item = item_of_call(std::move(call));
   const std::string next = "Next: answer_call id=" + item.id;
-  const std::lock_guard lock(mutex_);
   return show_one(std::move(item), wait) + next;
 }
 
@@ -454,7 +454,8 @@ void Mailbox::on_revoked(std::uint64_t request) {
   if (call == items_.end()) return;
   if (call->showing.is_shown()) {
     push_notice(call->id,
-                cat("The caller of ", call->id, " has stopped waiting. Stop working on it."));
+                cat("The caller of ", call->id, " has stopped waiting, or the call is older than ",
+                    time_text(member_.terms.hold), ". Stop working on it."));
   }
   revoked.splice(revoked.end(), items_, call);
 }

@@ -89,7 +89,7 @@ class Mailbox {
   void push_notice(const std::string& id, const std::string& text);
   void erase_notice(const std::string& id);
   void collect();
-  void show(Item& item, const Wait& wait) const;
+  static void show(Item& item, const Wait& wait);
   // Empty: another request has shown them.
   std::string show_news(const Wait& wait);
   // Keeps the item, and returns its words.

@@ -8,6 +8,7 @@ import re
 import signal
 import sys
 import threading
+import time
 
 from gateway_scene import (ADVISORIES, EXPLICIT, Gateways, Wire, as_agent, connect,
                            connect_to_nats_2_10, harness, make, start_nats_server)
@@ -434,7 +435,7 @@ def test_an_agents_job_has_its_result_after_an_ack_or_after_max_deliver(scene):
     assert boss.finish(60) == 0, boss.tail()
     assert boss.out == ["[(False, 1), (True, 1), (True, 2)]"], boss.tail()
     assert (state(a, "Q")["messages"], state(a, "DEAD")["messages"]) == (0, 2)
-    assert as_agent(scene, "print(me.streams('dead letters')['Q'].last)") == ["1"]
+    assert as_agent(scene, "print(me.streams('dead letters')['Q'].last)") == ["2"]
 
 
 def test_an_agent_joins_a_consumer_as_its_group(scene):
@@ -477,6 +478,32 @@ def test_the_cli_lists_streams_and_buckets(scene):
     make(wire, "KV_b", subjects=["$KV.b.>"], max_msgs_per_subject=1)
     listed = scene.run(scene.program(harness.programs.CLI), "topic", "list", "--node", 1)
     assert {"S", "$KV.b.>"} <= set(listed.text().split()) and listed.code == 0, listed.tail()
+
+
+def test_an_idle_push_consumer_costs_no_entries_and_is_bound_until_its_gateways_end(scene):
+    gateways, a, b = two_gateways(scene)
+    make(a, "P")
+    names = [f"p{number}" for number in range(100)]
+    for name in names:
+        a.ask(f"SUB to.{name} {name}\r\n")
+        made = a.api(f"CONSUMER.CREATE.P.{name}", stream_name="P", config={
+            "name": name, "deliver_subject": f"to.{name}", "inactive_threshold": 2 * 10**9})
+        assert "error" not in made, made
+
+    def is_bound():
+        return b.api("CONSUMER.INFO.P.p0").get("push_bound", False)
+
+    def entries():
+        ran = scene.run(scene.program(harness.programs.CLI), "raft", "status", "-j", "--node", 1)
+        return ran.json()["applied_index"]
+
+    wait(is_bound, 20, "the binding")
+    before, began = entries(), time.monotonic()
+    wait(lambda: time.monotonic() > began + 4, 20, "the inactivity to pass twice")
+    assert entries() - before < len(names) / 2 * (time.monotonic() - began)
+    assert is_bound()
+    gateways.programs[1].kill()
+    wait(lambda: "error" in b.api("CONSUMER.INFO.P.p0"), 30, "the consumer to go")
 
 
 if __name__ == "__main__":

@@ -112,6 +112,19 @@ void time_command(Driven& driven, fuzz::Input& input) {
   (void)driven.machine().apply(next(driven.machine().applied()), Term{term}, encoded(report));
 }
 
+// Of level 8: a gateway's lease begins or ceases to stand for a group's subscriber.
+void subscriber_command(Driven& driven, fuzz::Input& input) {
+  const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
+  driven.apply(raise_level(kLevelKnown.value));
+  driven.apply(index_of("t/bound"));
+  driven.apply(group_of("t/bound", "g", {.rules = {.idle_max = seconds(small(3))}}));
+  driven.apply({.kind = Kind::kAcknowledge,
+                .key = bytes_of("t/bound"),
+                .end = bytes_of("g"),
+                .lease = LeaseId{1U + small(3)},
+                .time = milliseconds(600 * std::int64_t{small(4)})});
+}
+
 void check_changed_snapshot(Driven& driven, fuzz::Input& input) {
   auto snapshot = snapshot_of(driven.machine());
   input.patch(snapshot);
@@ -321,6 +334,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (step >= 0x80) command(driven, input);
     if (step == 'n') check_built_note(input);
     if (step == 's') check_changed_snapshot(driven, input);
+    if (step == 'u') subscriber_command(driven, input);
     if (step == 't') time_command(driven, input);
     if (step < 0x60) {
       driven.apply(raise_level(step % 16 == 15 ? 6 : 4));

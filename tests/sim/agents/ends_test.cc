@@ -83,6 +83,48 @@ TEST(Ends, AFinishedJobWaitsForSpaceWithoutAnAttemptOrATimeout) {
   EXPECT_TRUE(team.run_until([&] { return !says_that_jobs_wait(team); }, seconds(2)));
 }
 
+TEST(Ends, AFinishedJobOutlastsALongLackOfSpaceAtBothLevels) {
+  for (const machine::Level level : {machine::kLevelPrevious, machine::kLevelKnown}) {
+    Team team(1, {}, level);
+    team.submit(1);
+    team.leave_free(3, 50 << 20);
+    team.hire("only", always({}));
+    team.run_for(machine::kUnstoredTimeout + seconds(10));
+    team.leave_free(3, kPlentyOfSpace);
+    EXPECT_EQ(team.finish(), 1U);
+    EXPECT_EQ(team.starts.size(), 1U);
+  }
+}
+
+TEST(Ends, ACancelledJobDoesNotComeBackByASecondResubmission) {
+  Team team;
+  team.hire("only", always(kRejects));
+  const std::uint64_t id = team.submit(1);
+  team.finish();
+  team.set({.is_paused = true}, machine::kSetsPaused);
+  const std::string key =
+      join(machine::kResubmitKeys, std::to_string(team.index().find(bytes_in("d/work"))->id.value),
+           ".1");
+  ASSERT_EQ(delete_dead_letter(*team.boss, "work", id, true, team.soon()), DIST_AGENT_OK);
+  ASSERT_EQ(team.cancel(id), DIST_AGENT_OK);
+  EXPECT_EQ(submit_unawaited(team, "job", {.key = key}), id);
+  EXPECT_EQ(team.queue().entries(), 0U);
+}
+
+TEST(Ends, ALateResultRevokesTheNextAttemptAtTheSameWorker) {
+  Team team;
+  team.declare([](auto& keep) { keep.patience = seconds(2); });
+  Agent& worker = team.open("worker", 2);
+  std::shared_ptr<Source> source;
+  ASSERT_EQ(serve(worker, "work", "q/work", 2, team.soon(), source), DIST_AGENT_OK);
+  team.submit(1);
+  std::array<MessagePointer, 2> attempts;
+  for (MessagePointer& job : attempts) ASSERT_EQ(source->next(team.soon(), job), DIST_AGENT_OK);
+  team.run_for(milliseconds(100));
+  ASSERT_EQ(source->answer(*attempts[0], Note::Type::kReply, {}), DIST_AGENT_OK);
+  EXPECT_TRUE(team.run_until([&] { return source->is_revoked(*attempts[1]); }, milliseconds(50)));
+}
+
 TEST(Ends, ResultsUseTheReserveThatNewJobsCannot) {
   Team team;
   team.submit(20);

@@ -1,4 +1,5 @@
 // What waiting programs cost: their requests and the log's entries, and that they still wake up.
+#include "consensus/agent/route_lease.h"
 #include "consensus/machine/renewal_item.h"
 #include "tests/sim/agents/world.h"
 
@@ -175,6 +176,36 @@ TEST_F(Idle, AnAgentWhoseNameIsTakenWaitsUntilItIsFree) {
   EXPECT_FALSE(writer_.presence().is_named());
   successor.presence().leave();
   EXPECT_EQ(writer_.presence().await_name(promptly()), DIST_AGENT_OK);
+}
+
+TEST_F(Idle, AGroupIsKeptWhileItsSubscribersLeaseLastsAndForItsWholeIdleTimeAfterwards) {
+  tell(machine::index_of("t/news"));
+  tell(machine::group_of("t/news", "group", {.rules = {.idle_max = seconds(2)}}));
+  Agent& gateway = world_.open("gateway");
+  tell({.kind = Kind::kAcknowledge,
+        .key = bytes_in("t/news"),
+        .end = bytes_in("group"),
+        .lease = gateway.presence().lease(),
+        .time = seconds(3)});
+  const auto has_group = [this] { return world_.index().tables().groups.map().size() == 1; };
+  world_.run_for(seconds(10));
+  gateway.presence().leave();
+  world_.run_for(seconds(2));
+  EXPECT_TRUE(has_group());
+  EXPECT_TRUE(world_.run_until([&] { return !has_group(); }, seconds(3)));
+}
+
+TEST_F(Idle, APublisherReadsNoRoutesWhileNoKeyChanges) {
+  struct NoCopy final : RouteLease::Holder {
+    void on_routes(const std::vector<machine::RouteChange>&,
+                   std::function<void(bool)> done) override {
+      done(true);
+    }
+  } holder;
+  RouteLease lease(writer_.line(), holder);
+  lease.start("writer");
+  EXPECT_LE(idle().reads, 2);
+  EXPECT_GT(lease.valid_until(), world_.now() + seconds(2));
 }
 
 TEST_F(Idle, WritersToAFullTopicWaitUntilItHasSpace) {

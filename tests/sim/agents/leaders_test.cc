@@ -154,6 +154,11 @@ TEST(Leaders, WaitersOnANodeThatIsStoppedOnPurposeHoldUpOthersOnlyBriefly) {
   const Nanos began = world.now();
   ASSERT_NO_FATAL_FAILURE(world.hand_over(term, other));
   EXPECT_LT(world.now() - began, seconds(5));
+  for (const Nanos timeout : {Nanos{}, seconds(1)}) {
+    resign(term);
+    world.run_for(milliseconds(100));
+    term = world.win(world.ask(other->agent(), timeout));
+  }
   world.cluster.start(stopped);
   for (const Candidacy& next : {first, second}) {
     world.run_for(seconds(5));

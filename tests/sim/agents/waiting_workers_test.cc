@@ -26,6 +26,19 @@ TEST(WaitingWorkers, AJobCostsThreeCommandsHoweverManyWait) {
   }
 }
 
+TEST(WaitingWorkers, FailedJobsThatWaitForTheirLettersWakeNobody) {
+  Team team;
+  team.declare([](auto& keep) { keep.bytes_max = 1000; }, "d/work");
+  hire_many(team, 20, [](const Message& job) {
+    return job.text() == "job" ? Plan{} : Plan{.failure = Failure{machine::Verdict::kDead}};
+  });
+  team.submit(20, std::string(600, 'x'));
+  team.run_for(seconds(5));
+  ASSERT_GT(team.index().tables().jobs.spent().size(), 10U);
+  team.submitted = team.results.size();
+  EXPECT_EQ(team.commands_for_jobs(5), 15U);
+}
+
 TEST(WaitingWorkers, ManyJobsAtOnceWakeAsManyWorkers) {
   Team team;
   team.declare([](auto&) {});

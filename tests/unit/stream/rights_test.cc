@@ -181,6 +181,15 @@ TEST(Rights, OnlyAWorkerOfTheQueueBuriesAJobAndSignsItsResult) {
   EXPECT_FALSE(may_bury("q/printer", "jobs.a"));
 }
 
+TEST(Rights, ASubmitterDeletesNoDeadLetterByAKeyOfResubmission) {
+  for (const std::string_view key : {"ringroad.dead.7.1", "other"}) {
+    agent::Buffer value;
+    append_item(PostItem{bytes_of(entry_of("")), bytes_of(key), seconds(1)}, value);
+    EXPECT_EQ(may({.kind = Kind::kPost, .key = bytes_of("q/printer"), .value = value}),
+              key == "other");
+  }
+}
+
 TEST(Rights, TheKeysOfTheGatewayNeedThoseOfItsClients) {
   EXPECT_TRUE(may(put("nats/kv/notes/color", "")) && may(put("natsume", "")));
   EXPECT_FALSE(may(put("nats/kv/other/color", "")) || may(erase("nats/consumers/a/b")));

@@ -106,7 +106,7 @@ Consumer::Consumer(agent::Line& line, agent::Appenders& appenders, const std::st
 }
 
 Consumer::~Consumer() {
-  if (is_subscribed_) reader_->touch(Nanos{1});
+  if (is_subscribed_) reader_->touch(Nanos{1}, shares_.lease);
   reader_->close();
   line_.cancel(timer_);
   line_.forget(describe_tag_);
@@ -202,6 +202,8 @@ void Consumer::poll() {
 
 // Returns when the next one is due.
 Nanos Consumer::touch(Nanos now) {
+  const bool is_bound = shares_.lease != machine::kNoLease && reader_->bound_by() == shares_.lease;
+  if (is_bound && touch_at_ != Nanos{}) return kNever;
   if (now < touch_at_) return touch_at_;
   Nanos interval = is_pushed() ? kBoundTime / 3 : kNever;
   if (settings().idle_max != Nanos{})
@@ -209,7 +211,7 @@ Nanos Consumer::touch(Nanos now) {
   if (interval == kNever) return kNever;
   const auto is_heard = [this](const Pull& pull) { return outlet_.hears_pull(pull.to); };
   if (is_pushed() || std::ranges::any_of(pulls_, is_heard))
-    reader_->touch(is_pushed() ? kBoundTime : Nanos{});
+    reader_->touch(is_pushed() ? kBoundTime : Nanos{}, shares_.lease);
   return touch_at_ = now + interval;
 }
 
@@ -217,7 +219,7 @@ Nanos Consumer::poll_push(Nanos now) {
   const bool was_subscribed = std::exchange(
       is_subscribed_, outlet_.hears_push(settings().deliver_subject, settings().deliver_group));
   if (was_subscribed && !is_subscribed_) {
-    reader_->touch(Nanos{1});
+    reader_->touch(Nanos{1}, shares_.lease);
     touch_at_ = {};
     on_flow_answer();
   }
@@ -234,11 +236,16 @@ Nanos Consumer::poll_push(Nanos now) {
 //
 // A client that reconnects has no subscription for a while, and does not repeat its pull. So, as in
 // nats-server, such a pull is dropped only by a message, a heartbeat, a new pull or a request for
-// the consumer's state. Meanwhile it does not keep the consumer active.
+// the consumer's state, or here after a minute or two. Meanwhile it does not keep the consumer
+// active.
 Nanos Consumer::poll_pulls(Nanos now) {
   const bool checks_inboxes = std::exchange(checks_inboxes_, false);
-  Nanos next = pulls_.empty() ? kNever : touch(now);
+  const bool sweeps = now >= sweep_at_;
+  if (sweeps) sweep_at_ = now + seconds(60);
+  Nanos next = pulls_.empty() ? kNever : std::min(touch(now), sweep_at_);
   for (Pull& pull : pulls_) {
+    if (sweeps && std::exchange(pull.was_unheard, !outlet_.hears_pull(pull.to)) && pull.was_unheard)
+      pull.messages = 0;
     if ((checks_inboxes || now >= pull.heartbeat_at) && !outlet_.hears_pull(pull.to))
       pull.messages = 0;
     if (now >= pull.expires && pull.planned == 0) end_pull(pull, "408 Request Timeout");
@@ -405,7 +412,9 @@ void Consumer::on_empty(std::uint64_t check) {
 }
 
 void Consumer::on_error(const agent::Reply& reply) {
-  if (reply.error == DIST_REGISTRY_NOT_FOUND) on_missing_();
+  if (reply.error != DIST_REGISTRY_NOT_FOUND) return;
+  touch_at_ = {};
+  on_missing_();
 }
 
 }  // namespace ringroad::gateway

@@ -37,6 +37,7 @@ struct ConsumerShares {
   Shares<std::uint64_t> pulls{1 << 20};  // by client
   // By stream. With the reserve, 768 of the node's 12,288 are left for other programs.
   Shares<std::string> waiting_reads{10'240};
+  machine::LeaseId lease;  // the gateway's, which stands for its push consumers' subscribers
 };
 
 struct Pull {
@@ -49,7 +50,8 @@ struct Pull {
   std::uint64_t messages = 0, bytes = 0;  // still wanted; 0 bytes: any number
   Nanos expires = kNever, heartbeat, heartbeat_at = kNever;
   bool is_hasty = false, is_served = false;
-  std::uint64_t check = 0;  // GroupReader::check(), for a hasty one
+  bool was_unheard = false;  // at the latest sweep
+  std::uint64_t check = 0;   // GroupReader::check(), for a hasty one
   // Of the round in flight.
   std::uint64_t planned = 0, planned_bytes = 0;
   bool is_too_small = false;
@@ -131,7 +133,7 @@ class Consumer final : agent::GroupReader::Host {
   std::uint64_t last_number_ = 0, last_sequence_ = 0;  // for heartbeats
   bool is_subscribed_ = false;
   bool checks_inboxes_ = false;  // the next poll drops the pulls without a subscription
-  Nanos push_at_, touch_at_, sent_at_;
+  Nanos push_at_, touch_at_, sent_at_, sweep_at_;
   std::size_t unanswered_bytes_ = 0;  // of flow control
   std::string flow_subject_;
 };

@@ -38,7 +38,7 @@ JetStream::JetStream(agent::Line& line, Outlet& outlet, std::string name)
       last_job_(agent::kJobIdsFirst + line.draw() % agent::kJobIdsDrawn) {
   author_->on_written = std::bind_front(&JetStream::on_written, this);
   route_lease_.start(name_);
-  start(catch_up());
+  read_at({});
 }
 
 void JetStream::start(Task<> task) {

@@ -145,6 +145,7 @@ class JetStream final : private agent::RouteLease::Holder {
   void redeclare_some();
   Task<> redeclare(StreamPointer stream);
   void on_renewed() override;
+  void read_at(Nanos time);
   void on_unsure(Letter letter);
   void store_unsure();
 
@@ -190,6 +191,7 @@ class JetStream final : private agent::RouteLease::Holder {
 
   Shares<std::string> post_bytes_, requests_;  // in flight, by stream
   ConsumerShares consumer_shares_;
+  agent::Line::Timer read_timer_;
   std::map<Lane, std::deque<Deferred>> deferred_;
   Lane last_admitted_;
   // Requests that wait to repeat a conflicting change, by its directory of records. Each entry also

@@ -126,10 +126,23 @@ Task<> JetStream::redeclare(StreamPointer stream) {
 void JetStream::on_renewed() {
   const Nanos until = route_lease_.valid_until();
   outlet_.put({.kind = Letter::Kind::kLease, .client = static_cast<std::uint64_t>(until.count)});
+  if (std::exchange(consumer_shares_.lease, route_lease_.lease()) != route_lease_.lease()) {
+    for (auto& [path, consumer] : running_) consumer.wake();
+  }
   if (line_.now() >= until) return;
   answered_at_ = std::max(answered_at(), until - agent::kRouteLeaseTime);
+  read_at(answered_at() + agent::kRouteLeaseTime / 2);
   unsure_.clear();
   unsure_bytes_ = 0;
+}
+
+// Without renewals, which are writes, a read tells whether the node has a quorum.
+void JetStream::read_at(Nanos time) {
+  line_.cancel(read_timer_);
+  read_timer_ = line_.at(time, [this] {
+    start(catch_up());
+    read_at(line_.now() + agent::kRouteLeaseTime / 3);
+  });
 }
 
 void JetStream::leave() {
