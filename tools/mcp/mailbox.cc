@@ -13,6 +13,8 @@ constexpr std::size_t kItemsOfKindMax = 50;  // further ones stay in their sourc
 constexpr std::size_t kOwnCallsMax = 64;
 constexpr std::size_t kSubmittedMax = 10'000;
 constexpr std::size_t kReplyBytesMax = 16 << 20;
+// For letters that the library holds already, but cannot hand out yet.
+constexpr Duration kGatherTime = std::chrono::milliseconds(500);
 constexpr Duration kLetterHold = std::chrono::years(1);
 
 }  // namespace
@@ -263,9 +265,16 @@ std::string Mailbox::wait_for_messages(Wait& wait, Duration time) {
   const auto end = Clock::now() + time;
   std::string text;
   StreamInfo kept;
+  const auto has_all_letters = [&] {
+    has_news();
+    const std::lock_guard lock(mutex_);
+    return !has_room(Kind::kLetter) ||
+           std::cmp_greater_equal(std::ranges::count(items_, Kind::kLetter, &Item::kind),
+                                  kept.in_work);
+  };
   while (text.empty() && wait.until(time_until(end), has_news)) {
     kept = member_.glance(DIST_AGENT_INBOX, member_.agent.name());
-    has_news();
+    (void)wait.until(kGatherTime, has_all_letters);
     const std::lock_guard lock(mutex_);
     text = show_news(wait);
   }

@@ -116,7 +116,8 @@ class PullConsumer(Worker):
                           {"finish": "+ACK", "fail": "-NAK", "reject": "+TERM " + text}[verb])
 
     def vanish(self):
-        self.wire.socket.close()
+        """Its jobs would wait for the consumer's next client."""
+        assert self.wire.api(f"CONSUMER.DELETE.{self.queue}.c")["success"]
 
 
 def ending(me, queue, job):

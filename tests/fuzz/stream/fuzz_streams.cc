@@ -6,6 +6,7 @@
 // one encoding; a file gives only intact entries, and only their digests.
 #include "consensus/agent/courier.h"
 #include "consensus/agent/note_rights.h"
+#include "consensus/machine/renewal_item.h"
 #include "consensus/replica/history_stamp.h"
 #include "consensus/stream/peer_message.h"
 #include "consensus/stream/store.h"
@@ -112,8 +113,9 @@ void time_command(Driven& driven, fuzz::Input& input) {
   (void)driven.machine().apply(next(driven.machine().applied()), Term{term}, encoded(report));
 }
 
-// Of level 8: a gateway's lease begins or ceases to stand for a group's subscriber.
-void subscriber_command(Driven& driven, fuzz::Input& input) {
+// Of level 8: a gateway's lease begins or ceases to stand for a group's subscriber, a member renews
+// it, and a reader asks which streams have changed.
+void idle_commands(Driven& driven, fuzz::Input& input) {
   const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
   driven.apply(raise_level(kLevelKnown.value));
   driven.apply(index_of("t/bound"));
@@ -123,6 +125,15 @@ void subscriber_command(Driven& driven, fuzz::Input& input) {
                 .end = bytes_of("g"),
                 .lease = LeaseId{1U + small(3)},
                 .time = milliseconds(600 * std::int64_t{small(4)})});
+  std::vector<std::byte> renewals;
+  append_item(RenewalItem{LeaseId{1U + small(3)}, small(9)}, renewals);
+  driven.apply({.kind = Kind::kKeepLeases, .value = renewals});
+  std::array<std::byte, 200> answer{};
+  (void)driven.machine().query(encoded(Request{.kind = Kind::kAwaitStreams,
+                                               .flags = kOfRange,
+                                               .key = bytes_of("t/*"),
+                                               .position = LogPosition{small(40)}}),
+                               answer);
 }
 
 void check_changed_snapshot(Driven& driven, fuzz::Input& input) {
@@ -334,7 +345,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (step >= 0x80) command(driven, input);
     if (step == 'n') check_built_note(input);
     if (step == 's') check_changed_snapshot(driven, input);
-    if (step == 'u') subscriber_command(driven, input);
+    if (step == 'u') idle_commands(driven, input);
     if (step == 't') time_command(driven, input);
     if (step < 0x60) {
       driven.apply(raise_level(step % 16 == 15 ? 6 : 4));

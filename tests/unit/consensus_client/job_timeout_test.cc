@@ -10,7 +10,7 @@ Nanos time_until_taken_back(Nanos of_queue) {
   const JobTimeout timeout(of_queue);
   Nanos extended_at;
   for (Nanos now; now < extended_at + of_queue; now = now + timeout.check_interval()) {
-    if (timeout.extends_running(now - extended_at, now)) extended_at = now;
+    if (timeout.extends_running(now - extended_at, now, true)) extended_at = now;
   }
   return extended_at + of_queue;
 }

@@ -108,7 +108,7 @@ TEST_P(Renewals, NoProgramMayAskForASharedEntry) {
 
 TEST(RenewalsOfAgents, TheyWorkAtThePreviousLevel) {
   ReplicaCluster cluster{3};
-  for (const std::uint16_t node : {1, 2, 3})
+  for (const std::uint16_t node : std::array<std::uint16_t, 3>{1, 2, 3})
     cluster.set_release_level(node, machine::kLevelPrevious);
   cluster.ask_as({}, Share::kAgents);
   const std::uint16_t follower = cluster.follower();
