@@ -3,6 +3,7 @@
 // blocks or allocates.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -120,6 +121,23 @@ class Endpoint {
 
   // The earliest time at which poll() has something to do unasked.
   virtual Nanos next_deadline() const { return kNever; }
+
+  // A resting endpoint has nothing to publish and no deadline. Unless has_stirred(), it needs a
+  // poll() only now and then. So a pass reads just one word of each idle program.
+  bool is_resting() const { return watched_ != nullptr; }
+  bool has_stirred() const { return watched_->load(std::memory_order_relaxed) != unchanged_; }
+
+ protected:
+  // Each call that gives the endpoint work has to end its rest.
+  void rest_while(const std::atomic<std::uint32_t>& word, std::uint32_t value) {
+    watched_ = &word;
+    unchanged_ = value;
+  }
+  void end_rest() { watched_ = nullptr; }
+
+ private:
+  const std::atomic<std::uint32_t>* watched_ = nullptr;
+  std::uint32_t unchanged_ = 0;
 };
 
 }  // namespace ringroad

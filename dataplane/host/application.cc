@@ -9,6 +9,8 @@
 namespace ringroad::host {
 namespace {
 
+constexpr Nanos kIdleTimeBeforeRest = milliseconds(1);
+
 // Returns the worse of two results: delivered < no receiver < not sent < unknown.
 std::uint8_t worse(std::uint8_t a, std::uint8_t b) {
   const auto rank = [](std::uint8_t result) {
@@ -65,6 +67,7 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
 
 std::uint32_t Application::poll(Nanos now, Sender& sender) {
   if (is_broken()) return 0;
+  end_rest();
   now_ = now;
   sender_ = &sender;
   ask_for_descriptors();
@@ -78,7 +81,19 @@ std::uint32_t Application::poll(Nanos now, Sender& sender) {
     show_to_trace();
   work += take_descriptors(sender);
   refresh_next_peer(sender);
+  if (work != 0) {
+    rest_at_ = now + kIdleTimeBeforeRest;
+  } else if (now >= rest_at_ && is_settled()) {
+    rest_while(control().application.transmit_tail, transmit_head_);
+  }
   return work;
+}
+
+// Then no outcome or return can come, and only the program or a message for it makes work.
+bool Application::is_settled() const {
+  return units_in_use() == 0 && slots_in_use() == 0 && lines_.empty() && !state_changed_ &&
+         !receiving_.has_unpublished() && transmit_head_ == shown_transmit_head_ &&
+         completion_tail_ == shown_completion_tail_;
 }
 
 std::uint32_t Application::take_descriptors(Sender& sender) {

@@ -79,14 +79,19 @@ class Application final : public Endpoint, public RingReader {
               SharedSegment segment);
 
   DeliverResult on_message(const InboundMessage& message) override {
+    end_rest();
     return receiving_.put(message);
   }
   std::size_t on_messages(const InboundBurst& burst) override {
+    end_rest();
     return receiving_.put(burst, !is_shown_near_);
   }
   bool has_room(std::uint32_t length) override { return receiving_.has_room(length); }
   std::optional<Occupancy> occupancy() override { return receiving_.occupancy(); }
-  void on_held_back() override { receiving_.note_refusal(); }
+  void on_held_back() override {
+    end_rest();
+    receiving_.note_refusal();
+  }
   Endpoint* on_lane(std::size_t lane) override { return on_lanes_[lane].get(); }
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;
@@ -174,6 +179,7 @@ class Application final : public Endpoint, public RingReader {
   std::uint32_t retry_parked(Sender& sender);
   std::uint32_t take_descriptors(Sender& sender);
   void ask_for_descriptors();
+  bool is_settled() const;
   void show_to_trace() const;
   std::uint32_t take_local(std::uint32_t limit, Sender& sender);
   std::uint32_t take_for_peer(std::uint32_t limit, Sender& sender);
@@ -250,6 +256,7 @@ class Application final : public Endpoint, public RingReader {
   ReceiverLines lines_;
   std::uint32_t number_ = 0;       // the latest unit's
   Nanos now_{};                    // of the latest poll()
+  Nanos rest_at_{};                // unless it has work before
   std::uint64_t known_peers_ = 0;  // bit n: node n + 1
   Completion last_completion_{};
   struct LocalBurst {

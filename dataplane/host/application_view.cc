@@ -76,6 +76,7 @@ void Application::show_distance() {
 // states of the others are published before the program learns that it is attached. It may send at
 // once, and must not take them for down.
 void Application::on_peers(const Sender& sender) {
+  end_rest();
   const std::span<const NodeId> peers = sender.peers();
   config_.peers.assign(peers.begin(), peers.end());
   next_peer_ = 0;
@@ -153,7 +154,9 @@ bool Application::arm() {
       written.transmit_tail.load(std::memory_order_relaxed) != transmit_head_ &&
       (!stuck_ || written.completion_head.load(std::memory_order_relaxed) != completion_head_);
   const bool can_deliver = receiving_.is_stalled() && receiving_.has_returns();
-  return !can_take && !can_deliver && is_all_shown_right();
+  const bool is_idle = !can_take && !can_deliver && is_all_shown_right();
+  if (!is_idle) end_rest();
+  return is_idle;
 }
 
 bool Application::is_all_shown_right() const {

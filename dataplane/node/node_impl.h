@@ -170,7 +170,10 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
     Endpoint** next = endpoints.data();
     delivery.for_each_endpoint([&](Endpoint& endpoint) { *next++ = &endpoint; });
     *next = nullptr;
+    resting_turn = 0;
   }
+  // Each pass polls one endpoint even if it rests, which shows it the states of the links.
+  std::size_t resting_turn = 0;
   DatagramSink* datagram_sink = nullptr;
   NodeStatistics statistics;
   LinkStatistics removed_links;  // sums of what they counted

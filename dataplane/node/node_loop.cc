@@ -199,7 +199,12 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
 
 std::uint32_t Node::Impl::poll_endpoints(Nanos now) {
   std::uint32_t work = 0;
-  for (Endpoint** at = endpoints.data(); *at != nullptr; ++at) work += (*at)->poll(now, *this);
+  if (endpoints[++resting_turn] == nullptr) resting_turn = 0;
+  const Endpoint* const turn = endpoints[resting_turn];
+  for (Endpoint** at = endpoints.data(); *at != nullptr; ++at) {
+    Endpoint& one = **at;
+    if (!one.is_resting() || &one == turn || one.has_stirred()) work += one.poll(now, *this);
+  }
   for (Peer& peer : peers_) {
     if (peer.link->has_stalled()) work += peer.link->redeliver(now);
   }
@@ -264,7 +269,9 @@ bool Node::Impl::run_timers(Nanos now) {
 }
 
 void Node::Impl::publish() {
-  for (Endpoint** at = endpoints.data(); *at != nullptr; ++at) (*at)->publish();
+  for (Endpoint** at = endpoints.data(); *at != nullptr; ++at) {
+    if (!(*at)->is_resting()) (*at)->publish();
+  }
 }
 
 // ---- the end ----
@@ -328,8 +335,9 @@ Nanos Node::next_deadline() const {
     deadline = std::min(deadline, peer.link->next_deadline());
   }
   deadline = std::min(deadline, impl_->delivery.next_deadline());
-  impl_->delivery.for_each_endpoint(
-      [&](const Endpoint& endpoint) { deadline = std::min(deadline, endpoint.next_deadline()); });
+  impl_->delivery.for_each_endpoint([&](const Endpoint& endpoint) {
+    if (!endpoint.is_resting()) deadline = std::min(deadline, endpoint.next_deadline());
+  });
   return deadline;
 }
 
