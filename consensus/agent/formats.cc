@@ -104,7 +104,7 @@ std::optional<Item> decode_as(Bytes bytes) {
 
 }  // namespace
 
-void append_bytes(Bytes bytes, Buffer& to) { to.insert(to.end(), bytes.begin(), bytes.end()); }
+void append_bytes(Bytes bytes, Buffer& to) { to.append_range(bytes); }
 
 void append_entry(const Entry& head, Bytes headers, Bytes data, Buffer& row) {
   const std::size_t at = row.size();

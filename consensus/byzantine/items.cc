@@ -210,8 +210,8 @@ Founders founders_of(NodeSet voters, const Members& members, NodeId sender, Sign
 void append_sized(std::vector<std::byte>& row, Bytes one) {
   std::array<std::byte, kSizeBytes> size{};
   store_le(size.data(), static_cast<std::uint32_t>(one.size()));
-  row.insert(row.end(), size.begin(), size.end());
-  row.insert(row.end(), one.begin(), one.end());
+  row.append_range(size);
+  row.append_range(one);
 }
 
 std::optional<Bytes> take_sized(Bytes& row) {

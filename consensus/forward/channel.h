@@ -121,7 +121,7 @@ class Channel {
   [[nodiscard]] bool receive(const Message& message, OnRecord on_record) {
     if (message.header.offset != received_) return false;
     received_ += message.payload.size();
-    in_.insert(in_.end(), message.payload.begin(), message.payload.end());
+    in_.append_range(message.payload);
     Bytes rest = in_;
     for (Record record; rest.size() >= sizeof record;) {
       std::memcpy(&record, rest.data(), sizeof record);

@@ -112,7 +112,7 @@ std::optional<std::vector<std::byte>> MessageSplitter::add_piece(Peer& peer,
       header.message_bytes != peer.receiving.message_bytes) {
     return std::nullopt;
   }
-  peer.received.insert(peer.received.end(), bytes.begin(), bytes.end());
+  peer.received.append_range(bytes);
   if (peer.received.size() < header.message_bytes) return std::nullopt;
   return std::exchange(peer.received, {});
 }

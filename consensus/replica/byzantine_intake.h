@@ -41,7 +41,7 @@ class SnapshotIntake {
       const byzantine::Bytes piece = packed_.front();
       const auto front =
           piece.first(std::min(piece.size(), byzantine::Ledger::size_bytes() - ledger_.size()));
-      ledger_.insert(ledger_.end(), front.begin(), front.end());
+      ledger_.append_range(front);
       if (!reader_->feed(piece.subspan(front.size()))) return false;
       done += piece.size();
     }

@@ -54,7 +54,7 @@ void RaftReplica::store(const raft::Ready& ready) {
     if (ready.responses.empty()) return;
     if (jobs_ > 0) {
       Sequel& last = sequels_[last_place()];
-      last.responses.insert(last.responses.end(), ready.responses.begin(), ready.responses.end());
+      last.responses.append_range(ready.responses);
       return;
     }
   }

@@ -193,7 +193,7 @@ void Replica::answer_with_entries(RequestSlot slot, const stream::Read& read) {
       machine_->state().streams.missed_in_removed(requests_.at(slot).decoded());
   machine::AnswerWriter(reason_).finish(Kind::kReadStream, result,
                                         {read.first + read.count, missed});
-  reason_.insert(reason_.end(), read.items.begin(), read.items.end());
+  reason_.append_range(read.items);
   answer(slot, RegistryOutcome::kDone, result, reason_);
 }
 

@@ -37,7 +37,7 @@ Nanos pause_after(std::uint64_t bytes, Nanos after_full_file) {
 
 void Keeper::Appends::add(StreamId stream, std::uint64_t position, Bytes payload) {
   all.push_back({stream, position, payload.size()});
-  payloads.insert(payloads.end(), payload.begin(), payload.end());
+  payloads.append_range(payload);
 }
 
 // ---- in the log writer's thread ----
@@ -143,7 +143,7 @@ void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
     applied_bytes_ += one.payload.size();
   }
   for (const auto& one : news.deleted) note_deleted(one.stream, one.range);
-  erased_.insert(erased_.end(), news.erased.begin(), news.erased.end());
+  erased_.append_range(news.erased);
   if (!news.erased.empty()) tidy_at_ = {};
   // A bucket that is made from keys skips positions, which the store should know at once.
   if (news.appended.size() > 1 && news.appended.front().owned.size() > 0) tidy_at_ = {};

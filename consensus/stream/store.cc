@@ -288,7 +288,7 @@ bool Store::patch(Place place) {
     if (payload) {
       append_entry(stream, at, payload.mapped(), patched.unwritten);
     } else if (is_intact) {
-      patched.unwritten.insert(patched.unwritten.end(), intact->bytes.begin(), intact->bytes.end());
+      patched.unwritten.append_range(intact->bytes);
     } else {
       if (at - first < place->second.gap_from(at - first).entry) ++damages_found_;
       append_filler(stream, at, patched.unwritten);

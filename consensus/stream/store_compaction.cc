@@ -97,7 +97,7 @@ bool Store::rewrite(Place place, std::uint64_t first_kept) {
   for (EntryScanner scanner(place->first, file); const auto entry = scanner.next(); ++intact) {
     if (entry->position < first_kept || deleted_.has(stream, entry->position)) continue;
     for (; next < entry->position; ++next) append_filler(stream, next, kept);
-    kept.insert(kept.end(), entry->bytes.begin(), entry->bytes.end());
+    kept.append_range(entry->bytes);
     ++next;
     ++copied;
   }

@@ -90,8 +90,8 @@ void append_entry(StreamId stream, std::uint64_t position, Bytes payload,
   Writer writer(head);
   writer.number(crc_of(stream, position, payload));
   writer.number(static_cast<std::uint32_t>(payload.size()));
-  file.insert(file.end(), head.begin(), head.end());
-  file.insert(file.end(), payload.begin(), payload.end());
+  file.append_range(head);
+  file.append_range(payload);
 }
 
 void append_filler(StreamId stream, std::uint64_t position, std::vector<std::byte>& file) {

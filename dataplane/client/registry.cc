@@ -70,7 +70,7 @@ RegistryEnd dist_registry::ask(const RegistryQuestion& question, std::uint32_t t
   std::optional<RegistryEnd> end;
   const client::TakeEnd take = [&](const RegistryEnd& ended) {
     if (ended.tag != 0) return on_other_ended(ended);
-    body_.assign(ended.body.begin(), ended.body.end());
+    body_.assign_range(ended.body);
     end = ended;
     end->body = body_;
   };
@@ -162,7 +162,7 @@ void dist_registry::on_other_ended(const RegistryEnd& end) {
   const auto at = std::ranges::find(slow_waits_, end.tag, &SlowWait::tag);
   if (at == slow_waits_.end()) return;
   at->end = end;
-  at->body.assign(end.body.begin(), end.body.end());
+  at->body.assign_range(end.body);
 }
 
 // No key lies between a listing's last one and the start of its next page.
