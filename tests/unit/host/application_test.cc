@@ -298,6 +298,27 @@ TEST_F(ByHand, CompletionsNobodyReadsStopTheTakingAndNothingIsOverwritten) {
   EXPECT_GT(control().dataplane.transmit_head.load(), taken);
 }
 
+TEST_F(ByHand, AnIdleProgramRestsUntilItSendsOrGetsAMessage) {
+  node_.bind(0, MessageType{7}, BindMode::kExclusive);
+  Nanos now;
+  const auto rests_later = [&] {
+    for (int pass = 0; pass < 3; ++pass) node_.poll(now = now + milliseconds(1));
+    return application_->is_resting();
+  };
+  ASSERT_TRUE(rests_later());
+  EXPECT_FALSE(application_->has_stirred());
+  put(2, 1, 0);
+  EXPECT_TRUE(application_->has_stirred());
+  ASSERT_TRUE(rests_later());
+  EXPECT_EQ(completions().size(), 1U);
+
+  ASSERT_EQ(node_.arrive(NodeId{2}, MessageType{7}, "hello"), DeliverResult::kDelivered);
+  EXPECT_FALSE(application_->is_resting());
+  EXPECT_FALSE(rests_later()) << "it would miss the return";
+  give_back(0);
+  EXPECT_TRUE(rests_later());
+}
+
 TEST_F(ByHand, DeliveriesStopWhenSlotsOrArenaAreFullAndGoOnWhenTheyAreReturned) {
   node_.bind(0, MessageType{7}, BindMode::kExclusive);
   std::uint32_t delivered = 0;
