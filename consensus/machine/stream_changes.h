@@ -8,8 +8,8 @@
 
 #include <list>
 #include <string_view>
-#include <unordered_map>
 
+#include "absl/container/btree_map.h"
 #include "consensus/machine/stream.h"
 
 namespace ringroad::machine {
@@ -44,7 +44,7 @@ class StreamChanges {
   Row& touch(const Blob& name, Index index);
 
   std::list<Row> rows_;  // the latest change first
-  std::unordered_map<std::string_view, std::list<Row>::iterator> by_name_;
+  absl::btree_map<std::string_view, std::list<Row>::iterator> by_name_;
   Index forgotten_;  // changes up to this entry may be missing
 };
 

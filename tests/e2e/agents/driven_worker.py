@@ -20,7 +20,9 @@ def answer(verb, text):
 def in_thread(job):
     print(job.data.decode(), flush=True)
     while (words := input().split())[0] == "await":
+        deadline = time.monotonic() + 60
         while not job.revoked:
+            assert time.monotonic() < deadline
             time.sleep(0.01)
         print("revoked", flush=True)
     return answer(*words)

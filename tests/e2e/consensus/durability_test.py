@@ -212,6 +212,28 @@ def test_a_full_disk_is_named_though_nobody_writes(scene):
     refuses(lambda: topic.publish("event"), ringroad.Full, "disk of node 2")
 
 
+def test_finished_jobs_wait_for_the_space_of_their_results(scene):
+    faulty = FaultCluster(scene, 3, disk_bytes=256 << 20, changes=METRICS)
+    scene.at_end.callback(faulty.close)
+    if not faulty.has_disks:
+        raise harness.Skip("this machine mounts no tmpfs")
+    me, data = agent(scene, 1), numbered("job", 50)
+    me.declare("queue", "work", attempts=1)
+    cancelled, *jobs = (me.submit("work", one) for one in data)
+    ballast = pathlib.Path(scene.path("log-2/ballast"))
+    with ballast.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast.parent).free - (50 << 20))
+    wait(lambda: 'state="disk_full"} 1' in http(faulty.cluster, 2, "/metrics"), LONG, "a full disk")
+    agent(scene, 2).serve("work", window=64)(lambda job: job.data)
+    wait(lambda: "finished jobs wait" in faulty.cluster.ask(
+        1, "cluster", "status", code=UNHEALTHY).text(), LONG, "status to say why")
+    assert me.cancel("work", cancelled)
+    ballast.unlink()
+    assert [me.result("work", job, LONG)[:4] for job in jobs] == [
+        ("done", one, None, 1) for one in data[1:]]
+    assert me.result("work", cancelled).state == "cancelled"
+
+
 def restore_all(cluster, file):
     for node in cluster.ids:
         cluster.kill(node)

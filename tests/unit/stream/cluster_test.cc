@@ -202,7 +202,7 @@ TEST_F(Streams, NoPublisherPassesWhenTheFullerOfTwoFullDisksGetsRoom) {
   }
 }
 
-TEST_F(Streams, DeadLettersGetHalfOfTheReserveOfTheFullestDisk) {
+TEST_F(Streams, DeadLettersGetMostOfTheReserveOfTheFullestDisk) {
   ASSERT_TRUE(is_ok(cluster_.told(1, machine::declare("d/q"))));
   const auto takes = [&](std::string_view name) {
     return is_ok(cluster_.told(1, machine::publish(name, {machine::entry_of("")})));
@@ -214,7 +214,10 @@ TEST_F(Streams, DeadLettersGetHalfOfTheReserveOfTheFullestDisk) {
   cluster_.run_for(seconds(3));
   EXPECT_FALSE(takes("t"));
   EXPECT_TRUE(takes("d/q"));
-  cluster_.files(2).room_bytes -= 50 << 20;
+  cluster_.files(2).room_bytes -= 80 << 20;
+  cluster_.run_for(seconds(3));
+  EXPECT_TRUE(takes("d/q"));
+  cluster_.files(2).room_bytes -= 10 << 20;
   cluster_.run_for(seconds(3));
   EXPECT_FALSE(takes("d/q"));
 }
