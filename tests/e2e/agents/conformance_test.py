@@ -25,6 +25,7 @@ class Worker:
     """Serves one queue. The flags say what its protocol can express."""
 
     has_results = rejects = learns_of_revocations = True
+    has_own_attempts = False  # instead of the queue's
 
     def begun(self):
         """The data of further jobs that its program has got without asking."""
@@ -102,6 +103,7 @@ class PullConsumer(Worker):
     """A consumer of JetStream, on the agents' queue."""
 
     has_results = learns_of_revocations = False
+    has_own_attempts = True
 
     def __init__(self, scene, port, queue):
         self.wire, self.queue, self.job = connect(scene, port), queue, None
@@ -198,8 +200,11 @@ def only_a_start_uses_an_attempt(me, hire):
     started += worker.begun()
     worker.vanish()
     me.serve("left")(lambda _: "done")
-    ends = {data: ending(me, "left", job).state for data, job in jobs.items()}
-    assert ends == {data: "dead" if data in started else "done" for data in jobs}, (ends, started)
+    used = ("done", 2) if worker.has_own_attempts else ("dead", 1)
+    for data, job in jobs.items():
+        result = ending(me, "left", job)
+        assert result.state == (used[0] if data in started else "done"), (data, started, result)
+        assert data not in started or result.attempts == used[1], (data, result)
 
 
 def check(scene, make_worker):

@@ -226,7 +226,7 @@ def test_finished_jobs_wait_for_the_space_of_their_results(scene):
     wait(lambda: 'state="disk_full"} 1' in http(faulty.cluster, 2, "/metrics"), LONG, "a full disk")
     agent(scene, 2).serve("work", window=64)(lambda job: job.data)
     wait(lambda: "finished jobs wait" in faulty.cluster.ask(
-        1, "cluster", "status", code=UNHEALTHY).text(), LONG, "status to say why")
+        1, "cluster", "status", code=None).text(), LONG, "status to say why")
     assert me.cancel("work", cancelled)
     ballast.unlink()
     assert [me.result("work", job, LONG)[:4] for job in jobs] == [

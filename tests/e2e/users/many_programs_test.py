@@ -70,6 +70,25 @@ class Users:
             yield
 
 
+# It comes first, since the other tests share a deployment.
+def test_members_and_other_nodes_return_the_memory_of_programs(scene: harness.Scene) -> None:
+    scene.offer_python_client()
+    scene.fabric(2)
+    nodes = scene.dataplanes([scene.config(1, [], **scene.make_log(1, [1])), scene.config(2, [])])
+
+    def memory() -> list[int]:
+        return [node.process.status("RssAnon") << 10 for node in nodes]
+
+    limits = [before + BYTES_LEFT_MAX for before in memory()]
+    crowds = [start_crowd(scene, node, PLACES) for node in (1, 2)]
+    assert all(map(operator.gt, memory(), limits)), (memory(), limits)
+    for crowd in crowds:
+        crowd.kill(signal.SIGKILL)
+    wait(lambda: all(map(operator.le, memory(), limits)), 30, "the memory to be returned")
+    # Otherwise the kernel would fill the holes again within minutes.
+    assert [node.process.status("THP_enabled") for node in nodes] == [0, 0]
+
+
 def test_operators_are_served_on_a_full_node(scene: harness.Scene) -> None:
     with Session(scene) as session:
         users = Users(session)
@@ -96,24 +115,6 @@ def test_operators_are_served_on_a_full_node(scene: harness.Scene) -> None:
         assert stat.S_IMODE(os.stat(scene.path("node-1-services")).st_mode) == 0o600
 
         crowd.kill(signal.SIGKILL)
-
-
-def test_members_and_other_nodes_return_the_memory_of_programs(scene: harness.Scene) -> None:
-    scene.offer_python_client()
-    scene.fabric(2)
-    nodes = scene.dataplanes([scene.config(1, [], **scene.make_log(1, [1])), scene.config(2, [])])
-
-    def memory() -> list[int]:
-        return [node.process.status("RssAnon") << 10 for node in nodes]
-
-    limits = [before + BYTES_LEFT_MAX for before in memory()]
-    crowds = [start_crowd(scene, node, PLACES) for node in (1, 2)]
-    assert all(map(operator.gt, memory(), limits)), (memory(), limits)
-    for crowd in crowds:
-        crowd.kill(signal.SIGKILL)
-    wait(lambda: all(map(operator.le, memory(), limits)), 30, "the memory to be returned")
-    # Otherwise the kernel would fill the holes again within minutes.
-    assert [node.process.status("THP_enabled") for node in nodes] == [0, 0]
 
 
 def test_silent_clients_keep_nobody_out(scene: harness.Scene) -> None:
