@@ -70,7 +70,7 @@ class Follower : public Hearer {
   // A stream that comes later is read from its beginning.
   void read_from_here() { is_pattern() ? await_changes() : read(followed(pattern_)); }
   // The node reports that the last entries are gone.
-  virtual void on_dropped(std::function<void()> read_on) { read_on(); }
+  virtual void on_dropped(const std::function<void()>& read_on) { read_on(); }
   bool has_lost_right() const override { return agent().presence().is_denied(key_); }
   void on_close() override {
     Hearer::on_close();
@@ -469,7 +469,7 @@ class Results final : public Follower {
     line().ask(declaration(pattern(), kKeep, true, value), [](const RegistryEnd&) {});
   }
 
-  void on_dropped(std::function<void()> read_on) override {
+  void on_dropped(const std::function<void()>& read_on) override {
     look([read_on = std::move(read_on)](bool) { read_on(); });
   }
 

@@ -21,7 +21,7 @@ class Leases : public Deadlines<LeaseId, Lease> {
   explicit Leases(Shares& shares) : Deadlines(shares, StateTable::kLeases, 96) {}
 
   // Invariant (this and the following): the lease exists. No key is attached.
-  void remove(LeaseId id);
+  void remove_empty(LeaseId id);
 
   void attach(LeaseId id, const Blob& key);
   void detach(LeaseId id, const Blob& key);

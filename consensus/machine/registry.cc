@@ -209,7 +209,7 @@ Answer Registry::revoke(LeaseId id) {
 void Registry::end_lease(LeaseId id, EventType why) {
   if (leases_.first_key(id) != nullptr) revision_ = next(revision_);
   while (const Blob* key = leases_.first_key(id)) erase_at(keys_.place_of(key->bytes()), why);
-  leases_.remove(id);
+  leases_.remove_empty(id);
   history_.trim(*limits_);
 }
 
@@ -237,7 +237,7 @@ void Registry::jump_to(Revision revision) {
   history_.forget_up_to(revision);
 }
 
-void Leases::remove(LeaseId id) {
+void Leases::remove_empty(LeaseId id) {
   RR_CHECK(change(id).keys == 0);
   Deadlines::remove(id);
 }

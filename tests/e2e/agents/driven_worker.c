@@ -20,7 +20,7 @@ static void say(const char* text, size_t size) {
 
 static void await_revocation(dist_agent_source_t* revocations, const dist_agent_message_t* job) {
   for (bool is_told = false; !is_told;) {
-    const dist_agent_message_t* notice = NULL;
+    const dist_agent_message_t* notice = nullptr;
     check(dist_agent_next(revocations, kTimeoutMs, &notice));
     is_told = notice->request == job->request && dist_agent_revoked(job);
     dist_agent_release(notice);
@@ -43,14 +43,14 @@ static bool run(dist_agent_source_t* revocations, const dist_agent_message_t* jo
 }
 
 int main(int count, char** arguments) {
-  dist_agent_t* me = NULL;
-  dist_agent_source_t *jobs = NULL, *revocations = NULL;
+  dist_agent_t* me = nullptr;
+  dist_agent_source_t *jobs = nullptr, *revocations = nullptr;
   if (count != 2) return 2;
-  check(dist_agent_open(NULL, NULL, 0, kTimeoutMs, &me));
+  check(dist_agent_open(nullptr, nullptr, 0, kTimeoutMs, &me));
   check(dist_agent_watch_revocations(me, &revocations));
   check(dist_agent_serve(me, arguments[1], kWindow, kTimeoutMs, &jobs));
   for (;;) {
-    const dist_agent_message_t* job = NULL;
+    const dist_agent_message_t* job = nullptr;
     size_t taken = 0;
     check(dist_agent_take(jobs, kTimeoutMs, &job, 1, &taken));
     if (dist_agent_start(job, 0) == DIST_AGENT_OK && !run(revocations, job)) return 0;
