@@ -470,7 +470,7 @@ class Results final : public Follower {
   }
 
   void on_dropped(const std::function<void()>& read_on) override {
-    look([read_on = std::move(read_on)](bool) { read_on(); });
+    look([read_on](bool) { read_on(); });
   }
 
   // This node may be behind, so the leader says whether results were dropped.

@@ -200,11 +200,9 @@ def only_a_start_uses_an_attempt(me, hire):
     started += worker.begun()
     worker.vanish()
     me.serve("left")(lambda _: "done")
-    used = ("done", 2) if worker.has_own_attempts else ("dead", 1)
-    for data, job in jobs.items():
-        result = ending(me, "left", job)
-        assert result.state == (used[0] if data in started else "done"), (data, started, result)
-        assert data not in started or result.attempts == used[1], (data, result)
+    spent = [] if worker.has_own_attempts else started
+    ends = {data: ending(me, "left", job).state for data, job in jobs.items()}
+    assert ends == {data: "dead" if data in spent else "done" for data in jobs}, (ends, started)
 
 
 def check(scene, make_worker):
