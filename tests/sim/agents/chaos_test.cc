@@ -170,8 +170,8 @@ class ChaosRun {
     for (int i = 0; i < 12; ++i)
       team_.hire(join("idle", std::to_string(i)), always({}), {.node = any_node()});
     is_instant_ = true;
-    team_.run_for(seconds(5));
     team_.commands_for_jobs(2);
+    team_.run_for(seconds(5));  // after a late claim, members choose by themselves for a while
     const std::uint64_t commands = team_.commands_for_jobs(kJobs);
     EXPECT_GE(commands, 3 * kJobs);
     EXPECT_LE(commands, 3 * kJobs + (path_.loss_ppm == 0 ? 0 : kJobs));

@@ -16,7 +16,8 @@ std::vector<Agent*> hire_many(Team& team, std::size_t count, const Handler& hand
 }
 
 TEST(WaitingWorkers, AJobCostsThreeCommandsHoweverManyWait) {
-  const int most = seed_range(1).count == 1 ? 150 : 1000;  // the larger one takes half a minute
+  // The larger number takes half a minute, and is near the limit of sessions.
+  const int most = seed_range(1).count == 1 ? 150 : 880;
   for (const std::size_t count : {1, 2, 10, most}) {
     Team team;
     team.declare([](auto&) {});
