@@ -45,7 +45,7 @@ void delete_key(const std::shared_ptr<Agent>& agent, const std::string& key,
     request.expected = bytes_in(value);
   }
   agent->line().ask({.request = request}, [=](const RegistryEnd& end) {
-    if (end.error >= 0 && end.error != DIST_REGISTRY_SESSION_UNKNOWN) return;
+    if (!may_pass(end.error)) return;
     agent->line().later(Line::kRetryPause, [=] { delete_key(agent, key, value); });
   });
 }

@@ -108,8 +108,7 @@
 //   seek           with kOfRange: the follower subscribes to the pattern `key`
 //   remove stream  with `end`, `key` may be such a pattern
 //   acknowledge    with a lease and a time of a second or more: the group has a subscriber while
-//   the
-//                  lease lasts, if the answer's value is 1. A shorter time ends that
+//                  the lease lasts, if the answer's value is 1. A shorter time ends that
 //   deliver        position: the missed entries that the reader reports with the first offer
 //   index          the stream's subjects follow the declaration in the value. With kShared, an
 //                  existing stream gets its index as before level 8, without a creator

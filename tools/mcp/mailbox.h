@@ -3,7 +3,7 @@
 // may use it.
 //
 // A message is shown, and stays until settle() says that the client has it. A call stays until it
-// is answered. Calls and letters start when they are shown. The inbox is open only during a wait.
+// is answered. A letter starts when it is shown. The inbox is open only during a wait.
 #pragma once
 
 #include <atomic>
