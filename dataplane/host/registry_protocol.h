@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <string_view>
 #include <type_traits>
 
 namespace ringroad::host {
@@ -33,6 +34,10 @@ inline constexpr std::uint8_t kGoesOn = 2;  // a drained node takes it, since it
 // Only a program of the node's own user, or of root, may set these.
 inline constexpr std::uint8_t kOfOperator = 4;  // it may use sessions that are left to operators
 inline constexpr std::uint8_t kOfService = 8;   // it may use all that is left to services
+inline constexpr std::uint8_t kOfRecord = 16;   // it may write the keys under kRecordKeys
+
+// The keys of the cluster's record (control/core/lifecycle/record.h). Only control writes them.
+inline constexpr std::string_view kRecordKeys = "ringroad/cluster/";
 
 struct RegistryRequestHeader {
   std::uint64_t token;  // chosen by the program; returned in the reply
