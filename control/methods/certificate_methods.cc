@@ -67,6 +67,7 @@ RpcResult invite(MethodParts& parts, const Json& params) {
   if (!invitation.ok()) return RpcError::of(invitation.status());
   return Json{{"schema_version", 1},
               {"secret", invitation->secret},
+              {"id", invitation->id},
               {"authority_sha256", invitation->authority},
               {"listen", listen},
               {"valid_seconds", kInvitationLasts.count / 1'000'000'000}};
@@ -130,6 +131,8 @@ Json cluster_json(const MethodParts& parts, const Joining::Joined& joined) {
 }
 
 RpcResult result_of(const MethodParts& parts, const absl::StatusOr<Joining::Joined>& joined) {
+  if (absl::IsUnauthenticated(joined.status()))
+    return RpcError::denied(std::string(joined.status().message()));
   if (!joined.ok()) return RpcError::of(joined.status());
   Json result = {{"schema_version", 1},
                  {"certificate", joined->certificate},

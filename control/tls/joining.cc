@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
+#include <openssl/sha.h>
 
 #include <algorithm>
 #include <array>
@@ -19,7 +20,7 @@
 namespace ringroad::control {
 namespace {
 
-constexpr std::size_t kSecretBytes = 16, kTokensMax = 256;
+constexpr std::size_t kSecretBytes = 16, kIdBytes = 4, kTokensMax = 256;
 
 absl::StatusOr<AuthorityFolder> open_authority(const Issuer& issuer) {
   if (!issuer.directory.empty())
@@ -111,7 +112,7 @@ absl::Status check_old(const Issuer& issuer, const AuthorityFolder& authority, X
   const auto is_revoked =
       authority.is_issuer() ? authority.issuers().is_revoked(old) : authority.has_revoked(node);
   if (!is_revoked.value_or(false)) return is_revoked.status();
-  return absl::PermissionDeniedError(
+  return absl::UnauthenticatedError(
       absl::StrCat("the certificate of node ", node.value,
                    " was revoked; fix: ringroad deploy destroy, then join again"));
 }
@@ -120,22 +121,34 @@ bool is_same(const std::string& a, const std::string& b) {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
+std::string id_of(const std::string& secret) {
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash{};
+  SHA256(reinterpret_cast<const unsigned char*>(secret.data()), secret.size(), hash.data());
+  return hex_of(hash).substr(0, 2 * kIdBytes);
+}
+
+bool was_certified(const AuthorityFolder& authority, NodeId node) {
+  return authority.has_signed_for(node) || !authority.issuers().issued_to(node).empty();
+}
+
 }  // namespace
 
 absl::StatusOr<Joining::Invitation> Joining::invite(const Issuer& issuer, NodeId node, Nanos now) {
   std::erase_if(tokens_, [node](const Token& token) { return token.node == node; });
-  return add(issuer, {.secret = {}, .ends = now + kInvitationLasts, .node = node});
+  return add(issuer, {.secret = {}, .ends = now + kInvitationLasts, .node = node}, now);
 }
 
 absl::StatusOr<Joining::Invitation> Joining::invite_member(const Issuer& issuer,
                                                            std::uint64_t first_members, Nanos now) {
-  return add(issuer, {.secret = {},
-                      .ends = now + kInvitationLasts,
-                      .node = kNoNode,
-                      .first_members = first_members});
+  return add(issuer,
+             {.secret = {},
+              .ends = now + kInvitationLasts,
+              .node = kNoNode,
+              .first_members = first_members},
+             now);
 }
 
-absl::StatusOr<Joining::Invitation> Joining::add(const Issuer& issuer, Token token) {
+absl::StatusOr<Joining::Invitation> Joining::add(const Issuer& issuer, Token token, Nanos now) {
   const auto authority = open_authority(issuer);
   if (!authority.ok()) return authority.status();
   std::array<unsigned char, kSecretBytes> bytes{};
@@ -144,13 +157,44 @@ absl::StatusOr<Joining::Invitation> Joining::add(const Issuer& issuer, Token tok
   }
   const std::string secret = hex_of(bytes);
   token.secret = secret;
-  if (tokens_.size() == kTokensMax) tokens_.pop_front();
+  if (tokens_.size() == kTokensMax) {
+    const auto useless =
+        std::ranges::find_if(tokens_, [now](const Token& one) { return !one.can_admit(now); });
+    if (useless == tokens_.end()) {
+      return absl::ResourceExhaustedError(
+          absl::StrCat("this node has its limit of ", kTokensMax,
+                       " unused tokens; fix: withdraw one that ringroad token list shows, or wait "
+                       "until one expires"));
+    }
+    tokens_.erase(useless);
+  }
   tokens_.push_back(std::move(token));
-  return Invitation{.secret = secret, .authority = hex_hash(authority->certificate())};
+  return Invitation{
+      .secret = secret, .authority = hex_hash(authority->certificate()), .id = id_of(secret)};
+}
+
+std::vector<Joining::Unused> Joining::unused(Nanos now) const {
+  std::vector<Unused> found;
+  for (const Token& token : tokens_) {
+    if (!token.can_admit(now)) continue;
+    found.push_back({.id = id_of(token.secret),
+                     .ends = token.ends,
+                     .node = token.first_members == 0 ? token.node : kNoNode});
+  }
+  return found;
+}
+
+bool Joining::withdraw(std::string_view id) {
+  const auto found = std::ranges::find_if(tokens_, [id](const Token& token) {
+    return !token.is_withdrawn && !token.is_used() && id_of(token.secret) == id;
+  });
+  if (found == tokens_.end()) return false;
+  found->is_withdrawn = true;
+  return true;
 }
 
 absl::StatusOr<Joining::Token*> Joining::find(const std::string& secret, const std::string& request,
-                                              Nanos now, PrivateKey& key) {
+                                              Nanos now, PrivateKey& key, bool also_spent) {
   const auto refuse = [](const char* why) {
     return absl::PermissionDeniedError(
         absl::StrCat("this token ", why, "; fix: get another one, by the command that printed it"));
@@ -159,6 +203,7 @@ absl::StatusOr<Joining::Token*> Joining::find(const std::string& secret, const s
       tokens_, [&](const Token& token) { return is_same(token.secret, secret); });
   if (found == tokens_.end())
     return refuse("is unknown: it is mistyped, replaced, or from before a restart of the node");
+  if (found->is_withdrawn) return refuse("was withdrawn");
   if (now >= found->ends) return refuse("has expired: it is older than an hour");
   std::string bytes;
   if (!absl::Base64Unescape(request, &bytes)) {
@@ -167,8 +212,8 @@ absl::StatusOr<Joining::Token*> Joining::find(const std::string& secret, const s
   auto requested = requested_key(std::as_bytes(std::span(bytes)), "");
   if (!requested.ok()) return requested.status();
   key = *std::move(requested);
-  if (found->key != nullptr && (found->first_members == 0 || found->is_spent ||
-                                EVP_PKEY_eq(found->key.get(), key.get()) != 1)) {
+  if ((found->is_used() && !(also_spent && found->is_spent)) ||
+      (found->key != nullptr && EVP_PKEY_eq(found->key.get(), key.get()) != 1)) {
     return refuse("is used already");
   }
   return &*found;
@@ -192,6 +237,16 @@ const Joining::Token* Joining::earlier_of(const EVP_PKEY* key, Nanos now) const 
   return nullptr;
 }
 
+// The token whose id this request gets again; or null.
+const Joining::Token* Joining::known_of(const Issuer& issuer, const Token& token,
+                                        const EVP_PKEY* key, Nanos now) const {
+  if (token.node != kNoNode) return &token;
+  const Token* const earlier = earlier_of(key, now);
+  const bool is_wanted =
+      earlier != nullptr && (issuer.wanted == kNoNode || issuer.wanted == earlier->node);
+  return is_wanted ? earlier : nullptr;
+}
+
 // Never a first member's id: with an empty log, that node could found a second cluster. An unused
 // id is the first choice, then a revoked one, and last one that still has a valid certificate.
 absl::StatusOr<NodeId> Joining::choose_id(const Issuer& issuer, const AuthorityFolder& authority,
@@ -201,9 +256,16 @@ absl::StatusOr<NodeId> Joining::choose_id(const Issuer& issuer, const AuthorityF
     if (other.node == kNoNode || now >= other.ends) continue;
     taken |= node_bit(other.node);
   }
+  if (issuer.wanted != kNoNode) {
+    if (!has_node(taken, issuer.wanted) && !was_certified(authority, issuer.wanted))
+      return issuer.wanted;
+    return absl::AlreadyExistsError(absl::StrCat("node id ", issuer.wanted.value,
+                                                 " is or was in use; fix: choose another one"));
+  }
   NodeId revoked = kNoNode, reused = kNoNode;
   for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
     if ((taken & node_bit(NodeId{id})) != 0) continue;
+    if (!issuer.reuses_ids && was_certified(authority, NodeId{id})) continue;
     const auto numbers = authority.numbers_of(NodeId{id});
     const std::vector<std::string> marks = authority.issuers().issued_to(NodeId{id});
     if ((!numbers.ok() || numbers->empty()) && marks.empty()) return NodeId{id};
@@ -234,9 +296,13 @@ absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::s
   }
   const auto authority = open_authority(issuer);
   if (!authority.ok()) return authority.status();
-  const Token* const known = token.node != kNoNode ? &token : earlier_of(key.get(), now);
+  const Token* const known = known_of(issuer, token, key.get(), now);
   const auto node = known != nullptr ? known->node : choose_id(issuer, *authority, token, now);
   if (!node.ok()) return node.status();
+  if (issuer.wanted != kNoNode && issuer.wanted != *node) {
+    return absl::PermissionDeniedError(
+        absl::StrCat("this token has been used for node ", node->value, "; fix: get another one"));
+  }
   if (auto status = check_not_revoked(*authority, as_member ? known : nullptr); !status.ok())
     return status;
   const auto certificate = authority->certify_newcomer(key.get(), node_uri(issuer.cluster, *node));
@@ -255,7 +321,7 @@ absl::StatusOr<NodeId> Joining::next_id(const Issuer& issuer, const std::string&
   PrivateKey key;
   const auto token = find_of_member(secret, request, now, key);
   if (!token.ok()) return token.status();
-  if ((*token)->node != kNoNode || earlier_of(key.get(), now) != nullptr) return kNoNode;
+  if (known_of(issuer, **token, key.get(), now) != nullptr) return kNoNode;
   const auto authority = open_authority(issuer);
   if (!authority.ok()) return authority.status();
   return authority->is_issuer() ? choose_id(issuer, *authority, **token, now) : kNoNode;
@@ -288,14 +354,14 @@ absl::StatusOr<NodeId> Joining::replaced_by(const Issuer& issuer, const std::str
 }
 
 absl::Status Joining::replace(const std::string& secret, const std::string& request, NodeId node,
-                              Nanos now) {
+                              Nanos now, bool keeps_id) {
   PrivateKey key;
   const auto found = find_of_member(secret, request, now, key);
   if (!found.ok()) return found.status();
   Token& token = **found;
   token.replaces = node;
   token.key = std::move(key);
-  if (has_node(token.first_members, node)) return absl::OkStatus();  // see choose_id()
+  if (!keeps_id || has_node(token.first_members, node)) return absl::OkStatus();  // choose_id()
   token.node = node;
   token.mark.clear();
   return absl::OkStatus();
@@ -339,9 +405,9 @@ bool Joining::knows(const std::string& secret) const {
 }
 
 absl::StatusOr<NodeId> Joining::member_of(const std::string& secret, const std::string& request,
-                                          Nanos now) {
+                                          Nanos now, bool also_spent) {
   PrivateKey key;
-  const auto found = find(secret, request, now, key);
+  const auto found = find(secret, request, now, key, also_spent);
   if (!found.ok()) return found.status();
   if (!(*found)->mark.empty()) return (*found)->node;
   return absl::PermissionDeniedError("this token has fetched no certificate yet");

@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 
+#include "control/core/summary.h"
 #include "tests/temporary_directory.h"
 #include "tests/unit/control_tls/identity_files.h"
 
@@ -10,6 +11,8 @@ namespace ringroad::control {
 namespace {
 
 using test::write_private;
+using ::testing::ElementsAre;
+using ::testing::FieldsAre;
 using ::testing::HasSubstr;
 
 constexpr Nanos kNow = seconds(100);
@@ -125,6 +128,65 @@ TEST_F(JoiningTest, ASecretForACertificateAddsNoMember) {
   EXPECT_FALSE(joining_.join(issuer_, secret, request_, kNow, true).ok());
   EXPECT_EQ(fault(secret, request_), "");
   EXPECT_FALSE(joining_.member_of(secret, request_, kNow).ok());
+}
+
+TEST_F(JoiningTest, ListsTokensUntilTheyAreUsedExpiredOrWithdrawn) {
+  const auto for_node = *joining_.invite(issuer_, NodeId{4}, kNow);
+  const auto member = *joining_.invite_member(issuer_, 0b1, kNow);
+  const auto withdrawn = *joining_.invite_member(issuer_, 0b1, kNow);
+  EXPECT_THAT(withdrawn.id, ::testing::MatchesRegex("[0-9a-f]{8}"));
+  EXPECT_THAT(withdrawn.secret, ::testing::Not(HasSubstr(withdrawn.id)));
+  EXPECT_TRUE(joining_.withdraw(withdrawn.id));
+  EXPECT_FALSE(joining_.withdraw(withdrawn.id));
+  EXPECT_THAT(fault(withdrawn.secret, request_), HasSubstr("was withdrawn"));
+
+  const NodeId node = joining_.join(issuer_, member.secret, request_, kNow, true)->node;
+  const Nanos ends = kNow + kInvitationLasts;
+  EXPECT_THAT(joining_.unused(kNow), ElementsAre(FieldsAre(for_node.id, ends, NodeId{4}),
+                                                 FieldsAre(member.id, ends, kNoNode)));
+  EXPECT_TRUE(joining_.unused(ends).empty());
+  joining_.spend(node);
+  EXPECT_EQ(fault(for_node.secret, request_), "");
+  EXPECT_TRUE(joining_.unused(kNow).empty());
+  EXPECT_FALSE(joining_.withdraw(member.id));
+  EXPECT_FALSE(joining_.member_of(member.secret, request_, kNow).ok());
+  EXPECT_TRUE(joining_.member_of(member.secret, request_, kNow, true).ok());
+  EXPECT_FALSE(
+      joining_.member_of(member.secret, make_request(make_key("")->get()), kNow, true).ok());
+}
+
+TEST_F(JoiningTest, ANewTokenNeverPushesOutAnUnusedOne) {
+  const std::string oldest = invite(NodeId{4});
+  for (int i = 1; i < 256; ++i) ASSERT_TRUE(joining_.invite_member(issuer_, 0b1, kNow).ok());
+  EXPECT_THAT(joining_.invite_member(issuer_, 0b1, kNow).status().ToString(),
+              HasSubstr("limit of 256 unused tokens"));
+  ASSERT_TRUE(joining_.withdraw(joining_.unused(kNow).back().id));
+  EXPECT_TRUE(joining_.invite_member(issuer_, 0b1, kNow).ok());
+  EXPECT_EQ(fault(oldest, request_), "");
+}
+
+TEST_F(JoiningTest, AMachineMayChooseAnIdThatWasNeverInUse) {
+  const auto token = [&] { return joining_.invite_member(issuer_, 0b1, kNow)->secret; };
+  const auto join_as = [&](std::uint16_t id, const std::string& secret) {
+    issuer_.wanted = NodeId{id};
+    return joining_.join(issuer_, secret, request_, kNow, true);
+  };
+  issuer_.taken = 0b10;
+  const std::string first = token();
+  EXPECT_TRUE(absl::IsAlreadyExists(join_as(1, first).status())) << "a first member";
+  EXPECT_TRUE(absl::IsAlreadyExists(join_as(2, first).status())) << "a member";
+  EXPECT_EQ(join_as(9, first)->node, NodeId{9});
+  EXPECT_EQ(join_as(9, token())->node, NodeId{9}) << "the same machine tries again";
+  EXPECT_FALSE(join_as(8, first).ok()) << "a token is for one id";
+  EXPECT_EQ(join_as(8, token())->node, NodeId{8});
+  joining_ = Joining();
+  EXPECT_TRUE(absl::IsAlreadyExists(join_as(9, token()).status())) << "it has a certificate";
+
+  issuer_.taken = ~node_bit(NodeId{9});
+  issuer_.reuses_ids = false;
+  EXPECT_FALSE(join_as(0, token()).ok());
+  issuer_.reuses_ids = true;
+  EXPECT_EQ(join_as(0, token())->node, NodeId{9});
 }
 
 TEST_F(JoiningTest, NamesTheKeyOfTheConfigurationWhereNobodySigns) {
