@@ -29,6 +29,7 @@ struct CertificateFacts {
   bool do_voters_issue = false;
   // For a node of init or join: the program that manages it, and what its commands need to find it.
   std::string deploy_program{}, deploy_option{};
+  std::vector<std::string> warnings{};  // anything else about trust that needs a person
 
   bool is_believed() const { return !is_expired && !has_authority_expired && valid_from.empty(); }
   bool is_fine() const {

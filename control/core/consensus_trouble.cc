@@ -57,19 +57,6 @@ std::string change_text(const ConsensusTrouble& trouble, bool is_byzantine) {
   return text;
 }
 
-std::string broken_reason(const ConsensusCounts::Agreement& agreement) {
-  if (agreement.of_other_history != 0) {
-    return absl::StrCat("it has another history than ", describe_nodes(agreement.of_other_history));
-  }
-  if (agreement.lasting_leaders != 0) {
-    return absl::StrCat("the cluster has two leaders: ", describe_nodes(agreement.lasting_leaders));
-  }
-  if (const std::uint64_t nodes = agreement.state_differs_from | agreement.streams_differ_from) {
-    return absl::StrCat("its data differs from that of ", describe_nodes(nodes));
-  }
-  return "its writes do not commit";
-}
-
 }  // namespace
 
 std::string describe_lag(const ConsensusTrouble& trouble) {
@@ -88,19 +75,23 @@ std::string describe_lag(const ConsensusTrouble& trouble) {
 
 std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzantine) {
   std::vector<TroubleText> texts;
-  const auto tell = [&](std::uint16_t problem, bool is_grave, const auto& text) {
-    if ((trouble.problems & problem) != 0) texts.push_back({problem, is_grave, text(trouble)});
+  using enum ProblemKind;
+  const auto tell = [&](ProblemKind kind, std::uint16_t problem, bool is_grave, const auto& text) {
+    if ((trouble.problems & problem) != 0)
+      texts.push_back({kind, problem, is_grave, text(trouble)});
   };
-  tell(kProblemBehind, true, describe_lag);
-  tell(kProblemLeaderChanges, true, changes_text);
-  tell(kProblemLeasesStill, true, clock_text);
-  tell(kProblemChangeWaits, false,
+  tell(kBehind, kProblemBehind, true, describe_lag);
+  tell(kLeaderChanges, kProblemLeaderChanges, true, changes_text);
+  tell(kLeasesStill, kProblemLeasesStill, true, clock_text);
+  tell(kChangeWaits, kProblemChangeWaits, false,
        [=](const ConsensusTrouble& own) { return change_text(own, is_byzantine); });
-  tell(kProblemDiskSlow, trouble.flush_time >= kDiskStallMin, disk_text);
-  tell(kProblemSnapshotDamaged, false, [](const ConsensusTrouble&) -> std::string {
-    return "a snapshot on its disk was damaged, and is made again: the disk is suspect; fix: look "
-           "for its errors in the kernel's log (dmesg), and replace it";
-  });
+  tell(kSlowDisk, kProblemDiskSlow, trouble.flush_time >= kDiskStallMin, disk_text);
+  tell(kSnapshotDamaged, kProblemSnapshotDamaged, false,
+       [](const ConsensusTrouble&) -> std::string {
+         return "a snapshot on its disk was damaged, and is made again: the disk is suspect; fix: "
+                "look "
+                "for its errors in the kernel's log (dmesg), and replace it";
+       });
   return texts;
 }
 
@@ -209,25 +200,9 @@ bool is_catching_up(const ConsensusCounts& counts, Nanos uptime) {
          (is_since_start || counts.behind_for >= kBehindMax);
 }
 
-std::string unsynced_reason(const ConsensusCounts& counts) {
-  if (!counts.is_here) return "";
-  if (counts.is_stopped) return "its consensus has stopped";
-  if (counts.lost_files != LostFiles::kNone) {
-    return absl::StrCat(describe(counts.lost_files), "; fix: ", kLostFilesFix);
-  }
-  if (counts.wants_room) return "its disk has no space for the log";
-  if (counts.streams.health.is(StreamState::kDiskFull)) return "its disk has no space for streams";
-  // One old machine must not make Kubernetes take all members of a restored cluster out of service.
-  ConsensusCounts::Agreement agreement = counts.agreement;
-  if (counts.leader != kNoNode) agreement.of_other_history = 0;
-  if (counts.leader == kNoNode && agreement.of_other_history == 0) return "it has no quorum";
-  if (agreement.is_broken()) return broken_reason(agreement);
-  if (counts.agreement.awaits_history) return "it has not learned the id of its history yet";
-  if (counts.behind_for > kInSyncBehindMax || counts.entries_behind > kInSyncEntriesMax ||
-      counts.arriving_bytes_total != 0) {
-    return "it has not caught up with the log";
-  }
-  return counts.checks_streams ? "its streams are not whole yet" : "";
+bool lags(const ConsensusCounts& counts) {
+  return counts.behind_for > kInSyncBehindMax || counts.entries_behind > kInSyncEntriesMax ||
+         counts.arriving_bytes_total != 0;
 }
 
 }  // namespace ringroad::control

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "control/core/lifecycle/verdict.h"
 #include "control/core/summary.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/core/consensus_counts.h"
@@ -22,7 +23,7 @@ namespace ringroad::control {
 inline constexpr Nanos kBehindMax = seconds(10);
 // A learner, or a node that has just started, may take this long to catch up.
 inline constexpr Nanos kCatchUpMax = seconds(60);
-// Under load a member in sync is always a little behind. tools/local_cluster/sync.py has the same.
+// Under load a member in sync is always a little behind.
 inline constexpr Nanos kInSyncBehindMax = seconds(1);
 inline constexpr std::uint64_t kInSyncEntriesMax = 1'000;
 // In a minute. Each node of a rolling restart may lead once.
@@ -57,6 +58,7 @@ struct ConsensusTrouble {
 
 // One of `problems` in words, without the node's name.
 struct TroubleText {
+  ProblemKind kind{};
   std::uint16_t problem = 0;
   bool is_grave = false;
   std::string text;
@@ -102,10 +104,7 @@ class ConsensusWatch {
 
 // Whether a member is not ready yet: it lacks entries since its start, or for long.
 bool is_catching_up(const ConsensusCounts& counts, Nanos uptime);
-
-// A member is in sync if it has a quorum and disk space, agrees with its peers, commits its writes,
-// has caught up, and its files and streams are whole. A node may stop while all other members are.
-// Returns why this one is not; empty if it is, or has no consensus.
-std::string unsynced_reason(const ConsensusCounts& counts);
+// Whether it is too far behind to count as in sync.
+bool lags(const ConsensusCounts& counts);
 
 }  // namespace ringroad::control

@@ -15,7 +15,6 @@
 namespace ringroad::control {
 namespace {
 
-using enum DisagreementKind;
 using Agreement = ConsensusCounts::Agreement;
 using Entries = std::vector<const NodeEntry*>;
 // By node id: a set of other nodes.
@@ -37,7 +36,7 @@ Relation reported(const Entries& entries, std::uint64_t Agreement::* peers) {
 
 // Takes out the most isolated side until no difference is left. Nodes are on one side if they are
 // known to be equal, or differ from exactly the same nodes.
-std::vector<Disagreement> split_into_sides(DisagreementKind kind, Relation differs,
+std::vector<Disagreement> split_into_sides(ProblemKind kind, Relation differs,
                                            const Relation& equals) {
   Relation sides{};
   for_each_node(kEveryNode, [&](NodeId node) {
@@ -92,10 +91,10 @@ class DisagreementFinder {
                                  std::span<const std::string_view> settings) {
     find_histories();
     find_leaders(leaders);
-    find_differences(kStateDiffers, "its replicated state differs from that of ",
+    find_differences(ProblemKind::kStateDiffers, "its replicated state differs from that of ",
                      reported(entries_, &Agreement::state_differs_from),
                      reported(entries_, &Agreement::state_equals));
-    find_differences(kStreamsDiffer, "its copy of a stream differs from that of ",
+    find_differences(ProblemKind::kStreamsDiffer, "its copy of a stream differs from that of ",
                      reported(entries_, &Agreement::streams_differ_from), {});
     find_stalls();
     for (std::size_t i = 0; i < settings.size(); ++i) find_setting(i, settings[i]);
@@ -130,7 +129,7 @@ class DisagreementFinder {
         relate(ours == theirs ? equals : differs, one->node, node_bit(other->node));
       }
     }
-    for (Disagreement& found : split_into_sides(kOtherHistory, differs, equals)) {
+    for (Disagreement& found : split_into_sides(ProblemKind::kOtherHistory, differs, equals)) {
       found.text = absl::StrCat(
           "it has another history than ", describe_nodes(found.others), with_companions(found),
           ", so they refuse each other: it has ", history_of(found.nodes), ", and the other side ",
@@ -139,7 +138,7 @@ class DisagreementFinder {
           "restore, keep the side whose logs are older. Stop each "
           "node of the other side, move its /consensus/directory aside, and restore the same "
           "backup there. If no restore has listed the node, or it has been a member since, "
-          "remove it and add it as a new member instead");
+          "remove it with --keep-access, and add it as a new member instead");
       found_.push_back(std::move(found));
     }
   }
@@ -148,7 +147,7 @@ class DisagreementFinder {
     leaders |= reported_by_any(&Agreement::lasting_leaders);
     if (std::popcount(leaders) < 2) return;
     found_.push_back(
-        {.kind = kTwoLeaders,
+        {.kind = ProblemKind::kTwoLeaders,
          .nodes = leaders,
          .text = absl::StrCat(
              "the cluster has two leaders", std::popcount(leaders) > 2 ? " or more" : "", ": ",
@@ -156,10 +155,11 @@ class DisagreementFinder {
              " lead at once, and each misses the writes that another accepts; fix: find the one "
              "whose disk is an old copy, or whose log is new: its raft status lists outdated "
              "members. Back it up if you need its writes. Then stop it, remove it from the "
-             "cluster, move its /consensus/directory aside, and add it as a new member")});
+             "cluster with --keep-access, move its /consensus/directory aside, and add it as a new "
+             "member")});
   }
 
-  void find_differences(DisagreementKind kind, const char* what, const Relation& differs,
+  void find_differences(ProblemKind kind, const char* what, const Relation& differs,
                         const Relation& equals) {
     for (Disagreement& found : split_into_sides(kind, differs, equals)) {
       found.text = absl::StrCat(
@@ -167,14 +167,15 @@ class DisagreementFinder {
           found.is_minority
               ? absl::StrCat("; fix: ", describe_replacement(found.subject()))
               : ", and no majority shows which is right; fix: back up both sides and decide which "
-                "to keep. Then stop each node of the other side, remove it from the cluster, move "
+                "to keep. Then stop each node of the other side, remove it with --keep-access, "
+                "move "
                 "its /consensus/directory aside, and add it as a new member");
       found_.push_back(std::move(found));
     }
   }
 
   void find_stalls() {
-    Disagreement found{.kind = kCommitStalled};
+    Disagreement found{.kind = ProblemKind::kCommitStalled};
     Nanos longest;
     for (const NodeEntry* entry : entries_) {
       if (!entry->record.agreement || !entry->record.agreement->is_stalled()) continue;
@@ -207,7 +208,7 @@ class DisagreementFinder {
     std::ranges::sort(groups, {}, [](const auto& group) {
       return std::pair(std::popcount(group.second), group.second);
     });
-    Disagreement found{.kind = kSettingsDiffer,
+    Disagreement found{.kind = ProblemKind::kSettingsDiffer,
                        .nodes = groups.front().second,
                        .others = groups.back().second,
                        .text = absl::StrCat(std::string(name), " differs between the nodes: ")};
@@ -219,7 +220,7 @@ class DisagreementFinder {
                                                      : "another",
                       " on ", describe_nodes(nodes), "; ");
     }
-    found.text += "fix: use the same value on all nodes, and apply it on one node at a time";
+    absl::StrAppend(&found.text, "fix: ringroad config set ", std::string(name), " VALUE");
     found_.push_back(std::move(found));
   }
 
@@ -265,7 +266,7 @@ void DisagreementWatch::tick(const NodeTable& table, const Options& options, Nan
 }
 
 std::uint64_t lasting_leaders(std::span<const Disagreement> found) {
-  const auto leaders = std::ranges::find(found, kTwoLeaders, &Disagreement::kind);
+  const auto leaders = std::ranges::find(found, ProblemKind::kTwoLeaders, &Disagreement::kind);
   return leaders == found.end() ? 0 : leaders->nodes;
 }
 
@@ -274,7 +275,7 @@ std::uint64_t foreign_nodes(std::span<const Disagreement> found, NodeId self) {
   if (lasting_leaders(found) != 0) return ~node_bit(self);
   std::uint64_t foreign = 0;
   for (const Disagreement& each : found) {
-    if (each.kind != kOtherHistory) continue;
+    if (each.kind != ProblemKind::kOtherHistory) continue;
     foreign |= has_node(each.nodes, self) ? each.others : each.nodes;
   }
   return foreign;
@@ -283,9 +284,10 @@ std::uint64_t foreign_nodes(std::span<const Disagreement> found, NodeId self) {
 std::string describe_history(std::uint64_t history) { return absl::StrFormat("%016x", history); }
 
 std::string describe_replacement(NodeId node) {
-  return absl::StrCat("stop it, run `ringroad cluster remove ", node.value,
-                      "` on a healthy member, move its /consensus/directory aside, and add it as a "
-                      "new member, with a new node id if it was the only initial member");
+  return absl::StrCat(
+      "stop it, run `ringroad cluster remove ", node.value,
+      " --keep-access` on a healthy member, move its /consensus/directory aside, and add it as a "
+      "new member, with a new node id if it was the only initial member");
 }
 
 }  // namespace ringroad::control

@@ -13,26 +13,14 @@
 #include <string_view>
 #include <vector>
 
+#include "control/core/lifecycle/verdict.h"
 #include "control/core/node_table.h"
 #include "dataplane/base/limits.h"
 
 namespace ringroad::control {
 
-enum class DisagreementKind : std::uint8_t {
-  kOtherHistory,
-  kTwoLeaders,
-  kStateDiffers,
-  kStreamsDiffer,
-  kCommitStalled,
-  kSettingsDiffer,
-};
-// The names of these problems in JSON, and in the metric dist_problem.
-inline constexpr std::array kDisagreementNames = {"other_history",  "two_leaders",
-                                                  "state_differs",  "streams_differ",
-                                                  "commit_stalled", "settings_differ"};
-
 struct Disagreement {
-  DisagreementKind kind = DisagreementKind::kOtherHistory;
+  ProblemKind kind = ProblemKind::kOtherHistory;
   std::uint64_t nodes = 0;   // that it is about; never empty
   std::uint64_t others = 0;  // that these disagree with
   bool is_minority = false;  // more of `others` agree with each other than there are `nodes`
@@ -41,7 +29,7 @@ struct Disagreement {
   NodeId subject() const { return lowest_node(nodes); }
   // The nodes on which it counts as a problem of their own: all, unless it is a stalled commit.
   std::uint64_t concerned() const {
-    return kind == DisagreementKind::kCommitStalled ? nodes : kEveryNode;
+    return kind == ProblemKind::kCommitStalled ? nodes : kEveryNode;
   }
 };
 
@@ -61,7 +49,6 @@ class DisagreementWatch {
   void tick(const NodeTable& table, const Options& options, Nanos now);
   void reset() { *this = DisagreementWatch{}; }
 
-  // In the order of their kinds.
   const std::vector<Disagreement>& found() const { return found_; }
 
  private:

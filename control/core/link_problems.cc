@@ -98,9 +98,8 @@ class LinkFinder : ProblemFinder {
 
   void silent_path(NodeId node, std::uint64_t peers, const std::string& text) {
     const NodeId first = lowest_node(peers);
-    Problem& problem = add(kWarning, kLink, node, first, text,
+    Problem& problem = add(kPathSilent, kWarning, kLink, node, first, text,
                            {show_link(node, first), at_node("port show", node)});
-    problem.name = "path_silent";
     problem.concerned = peers;
   }
 
@@ -142,19 +141,20 @@ class LinkFinder : ProblemFinder {
                                : ours.quorum == Quorum::kNo ? ", which has no quorum"
                                                             : "";
     const NodeId first = lowest_node(network.lost());
-    add(kWrong, kLink, self, kNoNode,
+    add(kPartition, kWrong, kLink, self, kNoNode,
         absl::StrCat("no link leads to ", describe_nodes(network.lost()), " from this side (",
                      describe_nodes(ours.nodes), ")", quorum, ", for ",
                      describe_age(now_ - network.partition_since()),
                      network.is_certain() ? ": the network is cut"
                                           : ": the network is cut, or they are down"),
-        {at_node("cluster partitions", self), at_node("doctor", first)});
+        {at_node("cluster partitions", self), at_node("doctor", first)})
+        .affected = network.lost();
   }
 
   void node_down(NodeId node, Nanos age) {
     const std::vector<NodeId> silent = silent_witnesses(node);
     if (!silent.empty()) return node_perhaps_down(node, age, silent);
-    add(kWrong, kLink, node, kNoNode,
+    add(kNodeDown, kWrong, kLink, node, kNoNode,
         absl::StrCat("down for ", describe_age(age),
                      ": no other node hears it; its dataplane is dead or stopped, or its network "
                      "is cut"),
@@ -166,7 +166,7 @@ class LinkFinder : ProblemFinder {
     const std::string who = silent.size() == 1
                                 ? absl::StrCat("node ", silent.front().value, " tells nothing")
                                 : absl::StrCat(silent.size(), " others tell nothing");
-    add(kWrong, kLink, node, kNoNode,
+    add(kNodeDown, kWrong, kLink, node, kNoNode,
         absl::StrCat("not heard by node ", table_.self().value, " for ", describe_age(age),
                      ", and ", who, ": whether it is down, or only a link to it, is not known"),
         {show_link(table_.self(), node), at_node("doctor", node)});
@@ -175,21 +175,27 @@ class LinkFinder : ProblemFinder {
   void alone(NodeId self) {
     Nanos since = local_.links.front().since;
     for (const LocalFacts::Link& link : local_.links) since = std::max(since, link.since);
-    add(kWrong, kPort, self, kNoNode,
+    add(kIsolated, kWrong, kPort, self, kNoNode,
         absl::StrCat("all its ", local_.links.size(), " links are down for ",
                      describe_age(now_ - since),
                      ", and its port is up: no other node is heard, its network is cut, or they "
                      "are all down"),
-        {at_node("port show", self), at_node("doctor", self)}, kNetwork);
+        {at_node("port show", self), at_node("doctor", self)}, kNetwork)
+        .affected = ~node_bit(self);
   }
 
   void link_down(NodeId node, NodeId peer, std::optional<Nanos> age,
                  const std::string& reason = "") {
+    // A link to a node that is no member does not weaken consensus.
+    const std::uint64_t ends = node_bit(node) | node_bit(peer);
+    const std::uint64_t affected = (ends & ~local_.members) == 0 ? ends : 0;
     std::string text = absl::StrFormat("link to node %d is down", peer.value);
     if (age) absl::StrAppend(&text, " for ", describe_age(*age));
     if (!reason.empty()) {
       // The peer is there: it is its certificates or its release that need somebody.
-      add(kWrong, kLink, node, peer, absl::StrCat(text, ": ", reason), {show_link(node, peer)});
+      add(kLinkRefused, kWrong, kLink, node, peer, absl::StrCat(text, ": ", reason),
+          {show_link(node, peer)})
+          .affected = affected;
       return;
     }
     if (const NodeId witness = table_.witness(peer, node, now_); witness != kNoNode) {
@@ -200,12 +206,13 @@ class LinkFinder : ProblemFinder {
     // Until the other nodes have reported whether they miss the peer too, the fault may be at the
     // peer.
     const bool is_told = age && *age >= kOthersTell;
-    add(kWrong, kLink, node, peer, text, {show_link(node, peer), at_node("doctor", peer)},
-        is_told ? kNetwork : kNothing);
+    add(kLinkDown, kWrong, kLink, node, peer, text,
+        {show_link(node, peer), at_node("doctor", peer)}, is_told ? kNetwork : kNothing)
+        .affected = affected;
   }
 
   void plain(NodeId node, NodeId peer) {
-    add(kWarning, kLink, node, peer,
+    add(kLinkPlain, kWarning, kLink, node, peer,
         absl::StrFormat("link to node %d is plain: frames are NOT encrypted, since that node does "
                         "not encrypt; set /security/tls/enabled to true there, and then "
                         "/security/tls/accept_plain to false here",
@@ -221,7 +228,7 @@ class LinkFinder : ProblemFinder {
     const NodeEntry* entry = table_.find(peer);
     const bool has_told = entry != nullptr && entry->is_fresh(now_);
     const bool is_link = has_told && looks && *looks >= kLooksUntilTold;
-    add(kWarning, kLink, node, peer,
+    add(kLinkWaits, kWarning, kLink, node, peer,
         absl::StrCat(what, ": the link does not carry them fast enough, ",
                      is_link ? "and no program there is behind with reading"
                              : "or a program there does not read"),
@@ -233,7 +240,7 @@ class LinkFinder : ProblemFinder {
   void loses(NodeId node, NodeId peer, const LossWindow::Counts& loss) {
     if (has_unread(peer)) return;  // it refuses frames for that program, which is named itself
     if (!loss.loses_much()) return resends(node, peer, loss);
-    add(kWarning, kLink, node, peer,
+    add(kLoss, kWarning, kLink, node, peer,
         absl::StrFormat("link to node %d loses %.1f %% of its frames (%d of %d in %d s), and sends "
                         "them again",
                         peer.value, loss.share() * 100, loss.lost, loss.sent, LossWindow::kTicks),
@@ -244,7 +251,7 @@ class LinkFinder : ProblemFinder {
     const char* const cause =
         loss.lost != 0 ? "since frames are lost"
                        : "since they were not acknowledged in time; no frame is known to be lost";
-    add(kWarning, kLink, node, peer,
+    add(kLoss, kWarning, kLink, node, peer,
         absl::StrFormat("link to node %d sends %.1f %% of its messages again (%d of %d in %d s), "
                         "%s",
                         peer.value, loss.resent_share() * 100, loss.resent, loss.messages_sent,
@@ -253,9 +260,10 @@ class LinkFinder : ProblemFinder {
   }
 
   void is_narrow(NodeId node, const LocalFacts::Link& link) {
-    add(kWarning, kLink, node, link.peer,
+    add(kPathNarrow, kWarning, kLink, node, link.peer,
         absl::StrFormat("the path to node %d carries frames of %d bytes, where both ends take %d: "
-                        "something between them has a smaller MTU",
+                        "something between them has a smaller MTU; fix: raise it, or lower "
+                        "/ports/0/mtu at both ends",
                         link.peer.value, link.path_frame_bytes, link.frame_bytes_max),
         {show_link(node, link.peer), at_node("doctor", node)});
   }

@@ -35,6 +35,7 @@ void for_each_member(auto& record, auto&& take) {
   take(Field::kAgreement, record.agreement);
   take(Field::kIssuer, record.issuer);
   take(Field::kLostFiles, record.lost_files);
+  take(Field::kUnsynced, record.unsynced);
   take(Field::kSettings, record.settings);
   take(Field::kClock, record.clock_seconds);
   take(Field::kSilentPaths, record.silent_paths);

@@ -48,6 +48,7 @@ enum class Field : std::uint8_t {
   kClock,
   kSilentPaths,
   kLostFiles,
+  kUnsynced,
 };
 
 struct MemberEndpoint {
@@ -116,6 +117,8 @@ struct NodeRecord {
   std::uint32_t clock_seconds = 0;  // its time of day, since 1970
   std::uint64_t silent_paths = 0;   // peers to which one of two paths is silent; node_bit()
   LostFiles lost_files{};           // of its log directory
+  // The name of the problem that keeps it from being in sync; empty if it is. 0.5.0 sends none.
+  std::optional<std::string> unsynced{};
 
   bool can_issue() const { return issuer >= 2; }
 };

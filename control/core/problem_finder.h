@@ -1,4 +1,4 @@
-// What the finders of problems.cc and link_problems.cc share: the facts, and the list they add to.
+// What the finders of problems share: the facts, and the list they add to.
 #pragma once
 
 #include <algorithm>
@@ -21,19 +21,20 @@ class ProblemFinder {
       : table_(table), local_(local), now_(now), problems_(problems) {}
 
  protected:
+  using enum ProblemKind;
   using enum ProblemSeverity;
   using enum ProblemSubject;
   using enum Restart;
 
-  Problem& add(ProblemSeverity severity, ProblemSubject subject, NodeId node, NodeId peer,
-               const std::string& text, std::vector<std::string> next, Restart restart = kNothing,
-               std::optional<PortFault> port = std::nullopt) {
+  Problem& add(ProblemKind kind, ProblemSeverity severity, ProblemSubject subject, NodeId node,
+               NodeId peer, const std::string& text, std::vector<std::string> next,
+               Restart restart = kNothing, std::optional<PortFault> port = std::nullopt) {
     // The worst first, and of the same severity the first found.
     const auto place =
         std::ranges::upper_bound(problems_, severity, std::ranges::greater{}, &Problem::severity);
     return *problems_.insert(
-        place, {severity, subject, absl::StrCat("node ", node.value, ": ", text), node, peer,
-                std::move(next), restart, port});
+        place, {kind, severity, subject, absl::StrCat("node ", node.value, ": ", text), node, peer,
+                std::move(next), restart, port, node_bit(node)});
   }
 
   static std::string at_node(const char* command, NodeId node) {

@@ -35,21 +35,26 @@ class Finder : ProblemFinder {
   void find_local() {
     const NodeId self = table_.self();
     if (!local_.audit_fault.empty()) {
-      add(kWarning, kNode, self, kNoNode, local_.audit_fault, {at_node("config show", self)});
+      add(kAuditFault, kWarning, kNode, self, kNoNode, local_.audit_fault,
+          {at_node("config show", self)});
+    }
+    if (!local_.record_fault.empty()) {
+      add(kRecordFault, kWarning, kNode, self, kNoNode, local_.record_fault,
+          {at_node("node show", self)});
     }
     for (const std::string& sentence : local_.discovery) {
-      add(kWarning, kNode, self, kNoNode, sentence,
+      add(kDiscovery, kWarning, kNode, self, kNoNode, sentence,
           {at_node("cluster members", self), at_node("config show", self)});
     }
     if (!local_.attached) {
-      add(kWrong, kNode, self, kNoNode,
+      add(kNoDataplane, kWrong, kNode, self, kNoNode,
           absl::StrCat("no dataplane is attached for ", describe_age(now_ - local_.away_since),
                        ": ", local_.away_reason),
           {at_node("node show", self), at_node("doctor", self)}, kDataplane);
       return;
     }
     if (local_.still_for > Nanos{}) {
-      add(kWrong, kNode, self, kNoNode,
+      add(kDataplaneStuck, kWrong, kNode, self, kNoNode,
           absl::StrCat("its dataplane ", describe_stillness(local_.still_for)),
           {at_node("node show", self), at_node("doctor", self)}, kDataplane);
       return;
@@ -57,15 +62,15 @@ class Finder : ProblemFinder {
     find_gaps(self);
     if (local_.port_up) {
       for (const PortFault& fault : local_.port_faults)
-        port_warning(self, describe(fault, now_), fault);
+        port_warning(fault.is_silent ? kPortSilent : kPortDown, self, describe(fault, now_), fault);
       find_own_link_problems(table_, local_, now_, problems_);
     } else {
       port_down(self, absl::StrCat(" for ", describe_age(now_ - local_.port_since)));
     }
     find_consensus(self);
     for (const ClockSkew& skew : find_clock_skews(table_, now_)) {
-      add(kWarning, kNode, skew.node, kNoNode, skew.text, {at_node("doctor", skew.node)}).name =
-          "clock_differs";
+      add(kClockDiffers, kWarning, kNode, skew.node, kNoNode, skew.text,
+          {at_node("doctor", skew.node)});
     }
     if (are_buffers_low(local_.buffers, local_.buffers_free)) {
       buffers_low(self,
@@ -89,9 +94,8 @@ class Finder : ProblemFinder {
 
   void find_gaps(NodeId self) {
     const auto gap = [&](const std::string& text, Restart restart) {
-      add(kWarning, kConfig, self, kNoNode, text,
-          {at_node("node show", self), at_node("config show", self)}, restart)
-          .name = restart == kNothing ? nullptr : "restart_needed";
+      add(restart == kNothing ? kConfigFault : kRestartNeeded, kWarning, kConfig, self, kNoNode,
+          text, {at_node("node show", self), at_node("config show", self)}, restart);
     };
     ConfigGaps others = local_.gaps;
     others.restarts.clear();
@@ -105,8 +109,11 @@ class Finder : ProblemFinder {
   void find_certificate(NodeId self) {
     const CertificateFacts& facts = local_.certificate;
     for (const std::string& sentence : describe(facts, self)) {
-      add(facts.is_believed() ? kWarning : kWrong, kNode, self, kNoNode, sentence,
+      add(kCertificate, facts.is_believed() ? kWarning : kWrong, kNode, self, kNoNode, sentence,
           {absl::StrCat("ringroad cert show ", facts.directory), at_node("node show", self)});
+    }
+    for (const std::string& warning : facts.warnings) {
+      add(kTrust, kWarning, kNode, self, kNoNode, warning, {at_node("node show", self)});
     }
     const auto may_issue = [&](const NodeEntry& node) {
       if (node.node == self || node.is_fresh(now_)) return node.record.issuer != 1;
@@ -115,9 +122,8 @@ class Finder : ProblemFinder {
     auto nodes = table_.nodes();
     if ((facts.do_voters_issue || !facts.deploy_program.empty()) && local_.attached &&
         facts.is_believed() && std::ranges::none_of(nodes, may_issue)) {
-      add(kWarning, kNode, self, kNoNode, describe_no_issuer(facts),
-          {at_node("cluster members", self)})
-          .name = "no_issuer";
+      add(kNoIssuer, kWarning, kNode, self, kNoNode, describe_no_issuer(facts),
+          {at_node("cluster members", self)});
     }
   }
 
@@ -134,19 +140,19 @@ class Finder : ProblemFinder {
     } else if (local_.consensus_wants_room) {
       no_room(self);
     } else if (is_leaderless() && local_.awaits_history) {
-      add(kWrong, kNode, self, kNoNode,
+      add(kNoLeader, kWrong, kNode, self, kNoNode,
           "it was restored, and waits for a majority of the restored members; fix: restore the "
           "same backup with the same --members on each of them, and start them",
           {at_node("raft status", self), at_node("cluster members", self)});
     } else if (is_leaderless() && !is_explained) {
-      add(kWrong, kNode, self, kNoNode,
+      add(kNoLeader, kWrong, kNode, self, kNoNode,
           local_.byzantine.is_on
               ? "it reaches no quorum of the voters: registry and log take nothing until it does"
               : "nobody leads consensus: registry and log take nothing until somebody does",
           {at_node("raft status", self), at_node("doctor", self)});
     }
     if (!local_.zone_fault.empty()) {
-      add(kWarning, kConfig, self, kNoNode, local_.zone_fault,
+      add(kZoneFault, kWarning, kConfig, self, kNoNode, local_.zone_fault,
           {at_node("raft status", self), at_node("config show", self)});
     }
     if (local_.byzantine.is_on) find_liars(self);
@@ -162,26 +168,41 @@ class Finder : ProblemFinder {
   void find_disagreements() {
     for (const Disagreement& found : local_.disagreements) {
       // Without a leader nothing commits, and the cause of that is reported.
-      if (found.kind == DisagreementKind::kCommitStalled && is_leaderless()) continue;
+      if (found.kind == kCommitStalled && is_leaderless()) continue;
       // Settings differ during every rolling change, while the cluster works.
-      const bool is_setting = found.kind == DisagreementKind::kSettingsDiffer;
+      const bool is_setting = found.kind == kSettingsDiffer;
       const char* const command = is_setting ? "config show" : "raft status";
       const NodeId node = found.subject();
       std::vector<std::string> next = {at_node(command, node)};
       const std::uint64_t rest = found.others != 0 ? found.others : found.nodes & ~node_bit(node);
       if (rest != 0) next.push_back(at_node(command, lowest_node(rest)));
-      Problem& problem = add(is_setting ? kWarning : kWrong, is_setting ? kConfig : kNode, node,
-                             kNoNode, found.text, std::move(next));
-      problem.name = kDisagreementNames[static_cast<std::size_t>(found.kind)];
+      Problem& problem =
+          add(found.kind, is_setting ? kWarning : kWrong, is_setting ? kConfig : kNode, node,
+              kNoNode, found.text, std::move(next));
       problem.concerned = found.concerned();
+      mark_affected(found, problem);
+    }
+  }
+
+  void mark_affected(const Disagreement& found, Problem& problem) const {
+    const std::uint64_t self = node_bit(table_.self()), sides = found.nodes | found.others;
+    if (found.kind == kCommitStalled) {
+      problem.affected = found.nodes;
+    } else if (found.kind == kOtherHistory) {
+      // One old machine must not take all members of a restored cluster out of service.
+      problem.affected = (found.nodes & self) != 0 ? found.others : found.nodes;
+      if (local_.lacks_leader) problem.affected |= sides & self;
+    } else {
+      // No member is in sync, but one that only refuses a faulty peer still serves its programs.
+      problem.affected = local_.runs_consensus ? kEveryNode : ~self;
+      problem.still_ready = ~(found.is_minority ? found.nodes : sides);
     }
   }
 
   void find_full_limits(NodeId self) {
     for (const TableProblem& found : describe(local_.tables, local_.smallest_member)) {
-      add(found.is_grave ? kWrong : kWarning, kNode, self, kNoNode, found.text,
-          {at_node("raft status", self), at_node(found.next, self)})
-          .name = found.name;
+      add(found.kind, found.is_grave ? kWrong : kWarning, kNode, self, kNoNode, found.text,
+          {at_node("raft status", self), at_node(found.next, self)});
     }
   }
 
@@ -191,13 +212,14 @@ class Finder : ProblemFinder {
 
   void find_other_mode(NodeId self) {
     for_each_node(local_.of_other_mode, [&](NodeId peer) {
-      add(kWrong, kNode, self, peer,
+      add(kOtherMode, kWrong, kNode, self, peer,
           absl::StrCat("node ", peer.value, " runs consensus ",
                        local_.byzantine.is_on ? "with Raft, and this node in the Byzantine mode"
                                               : "in the Byzantine mode, and this node with Raft",
                        ": they ignore each other; all nodes need the same /consensus/mode, and "
                        "directories made for it"),
-          {at_node("config show", peer), at_node("consensus status", self)});
+          {at_node("config show", peer), at_node("consensus status", self)})
+          .affected = node_bit(peer);
     });
   }
 
@@ -205,27 +227,29 @@ class Finder : ProblemFinder {
   void find_liars(NodeId self) {
     const ConsensusCounts::Byzantine& mode = local_.byzantine;
     for_each_node(mode.accused, [&](NodeId liar) {
-      add(kWrong, kNode, self, liar,
+      add(kLiar, kWrong, kNode, self, liar,
           absl::StrCat("it has proof that node ", liar.value,
                        " is a liar: that member signed two votes that contradict each other"),
-          {at_node("audit evidence", self), absl::StrCat("ringroad cluster remove ", liar.value)});
+          {at_node("audit evidence", self), absl::StrCat("ringroad cluster remove ", liar.value)})
+          .affected = node_bit(liar);
     });
     for_each_node(mode.forgers & ~mode.accused, [&](NodeId forger) {
       if (table_.find(forger) == nullptr) return;  // it was taken out, and nothing is left to do
-      add(kWrong, kNode, self, forger,
+      add(kFalseSignatures, kWrong, kNode, self, forger,
           absl::StrCat("node ", forger.value,
                        " sends false signatures: it has another founding file, or is a liar"),
-          {at_node("consensus status", forger), at_node("consensus status", self)});
+          {at_node("consensus status", forger), at_node("consensus status", self)})
+          .affected = node_bit(forger);
     });
     if (mode.abstains) {
-      add(kWarning, kNode, self, kNoNode,
+      add(kAbstains, kWarning, kNode, self, kNoNode,
           "its disk has damaged records, so it casts no vote until the other voters close this "
           "slot; if too few are left for that, back up the registry and found a new cluster",
           {at_node("consensus status", self), "ringroad registry backup --help"});
     }
     if (mode.voters == 0 || mode.liars_max != 0) return;
     const int voters = std::popcount(mode.voters);
-    add(kWarning, kNode, self, kNoNode,
+    add(kFewVoters, kWarning, kNode, self, kNoNode,
         absl::StrCat(
             voters, voters == 1 ? " voter survives" : " voters survive",
             " no liar: the Byzantine mode needs 4 for that; add and promote further nodes"),
@@ -239,9 +263,8 @@ class Finder : ProblemFinder {
     for (const TroubleText& told : describe(trouble, local_.byzantine.is_on)) {
       if ((told.problem & told_of_all_) != 0) continue;
       told_of_all_ |= told.problem & kOfAll;
-      add(told.is_grave ? kWrong : kWarning, kNode, node, kNoNode, told.text,
-          {at_node("raft status", node), at_node("doctor", node)})
-          .name = told.problem == kProblemLeasesStill ? "leases_still" : nullptr;
+      add(told.kind, told.is_grave ? kWrong : kWarning, kNode, node, kNoNode, told.text,
+          {at_node("raft status", node), at_node("doctor", node)});
     }
   }
 
@@ -253,7 +276,7 @@ class Finder : ProblemFinder {
     }
     for (const StreamProblem& told : describe(health)) {
       if (told.is_of_cluster && !told_of_streams_.insert(told.text).second) continue;
-      add(told.is_grave ? kWrong : kWarning, kNode, node, kNoNode, told.text,
+      add(told.kind, told.is_grave ? kWrong : kWarning, kNode, node, kNoNode, told.text,
           {at_node(told.next, node)});
     }
   }
@@ -266,18 +289,18 @@ class Finder : ProblemFinder {
       return absl::StrCat("ringroad cluster ", verb, " ", lowest_node(nodes).value);
     };
     if (not_members != 0) {
-      add(kWarning, kNode, self, kNoNode,
+      add(kMembersDiffer, kWarning, kNode, self, kNoNode,
           absl::StrCat("consensus runs without membership on ", describe_nodes(not_members)),
           {command("add", not_members), at_node("raft status", self)});
     }
     if (not_known != 0) {
-      add(kWarning, kNode, self, kNoNode,
+      add(kMembersDiffer, kWarning, kNode, self, kNoNode,
           absl::StrCat("consensus has members that are neither configured nor discovered here: ",
                        describe_nodes(not_known)),
           {at_node("cluster members", self), command("remove", not_known)});
     }
     if (gone != 0) {
-      add(kWarning, kNode, self, kNoNode,
+      add(kMembersDiffer, kWarning, kNode, self, kNoNode,
           absl::StrCat("consensus still counts ", describe_nodes(gone),
                        ", which left or failed long ago"),
           {at_node("cluster members", self), command("remove", gone)});
@@ -294,12 +317,11 @@ class Finder : ProblemFinder {
           summary->uptime < kStartTime) {
         continue;
       }
-      add(kWarning, kNode, node.node, kNoNode,
+      add(kMemberAbsent, kWarning, kNode, node.node, kNoNode,
           "it is a member of consensus, but runs none; fix: set its /consensus/directory again "
           "and restart it, or remove it from the members",
           {at_node("config show", node.node),
-           absl::StrCat("ringroad cluster remove ", node.node.value)})
-          .name = "member_absent";
+           absl::StrCat("ringroad cluster remove ", node.node.value)});
     }
   }
 
@@ -309,9 +331,9 @@ class Finder : ProblemFinder {
     const Summary& summary = *node.record.summary;
     // Its link to this node is up, so its other port works.
     if ((summary.problems & kProblemPortDown) != 0)
-      port_warning(node.node, "one of its ports is down");
+      port_warning(kPortDown, node.node, "one of its ports is down");
     if ((summary.problems & kProblemPortSilent) != 0)
-      port_warning(node.node, "one of its ports sends packets and receives none");
+      port_warning(kPortSilent, node.node, "one of its ports sends packets and receives none");
     find_link_problems_of(node, table_, local_, now_, problems_);
     lost_files(node.node, node.record.lost_files);
     if (summary.consensus == ConsensusPart::kStopped) {
@@ -337,7 +359,7 @@ class Finder : ProblemFinder {
     const Nanos since =
         node.record.summary ? std::max(node.told, node.link_since) : node.link_since;
     if (now_ - since < NodeTable::kFresh) return;  // it may have begun only now
-    add(kWrong, kNode, node.node, kNoNode,
+    add(kControlSilent, kWrong, kNode, node.node, kNoNode,
         absl::StrCat(
             "its link is up, but its control process has told nothing for ",
             describe_age(now_ - since),
@@ -346,25 +368,25 @@ class Finder : ProblemFinder {
   }
 
   void port_down(NodeId node, const std::string& age) {
-    add(kWrong, kPort, node, kNoNode,
+    add(kAllPortsDown, kWrong, kPort, node, kNoNode,
         absl::StrCat("its port is down", age, ": nothing goes in or out"),
         {at_node("port show", node), at_node("doctor", node)}, kNetwork);
   }
 
-  void port_warning(NodeId node, const std::string& text,
+  void port_warning(ProblemKind kind, NodeId node, const std::string& text,
                     std::optional<PortFault> fault = std::nullopt) {
-    add(kWarning, kPort, node, kNoNode, text, {at_node("port show", node), at_node("doctor", node)},
-        kNothing, fault);
+    add(kind, kWarning, kPort, node, kNoNode, text,
+        {at_node("port show", node), at_node("doctor", node)}, kNothing, fault);
   }
 
   void loses_somewhere(NodeId node) {
-    add(kWarning, kNode, node, kNoNode,
+    add(kLoss, kWarning, kNode, node, kNoNode,
         "one of its links loses much of what it sends, or gets no acknowledgement in time",
         {at_node("link show", node), at_node("port show", node)});
   }
 
   void unread(NodeId node, const std::string& programs) {
-    add(kWarning, kProgram, node, kNoNode,
+    add(kUnreadMessages, kWarning, kProgram, node, kNoNode,
         programs.empty() ? "messages wait for a program there that does not read them"
                          : absl::StrCat("messages wait for ", programs,
                                         ", which does not read: continue or restart it"),
@@ -372,51 +394,51 @@ class Finder : ProblemFinder {
   }
 
   void slow(NodeId node, const std::string& programs) {
-    add(kWarning, kProgram, node, kNoNode,
+    add(kSlowReader, kWarning, kProgram, node, kNoNode,
         programs.empty() ? "messages wait for a program there that reads too slowly"
                          : absl::StrCat("messages wait for ", programs, ", which reads too slowly"),
         {at_node("app show", node)});
   }
 
   void unclaimed(NodeId node, const std::string& what) {
-    add(kWarning, kProgram, node, kNoNode,
+    add(kNoReceiver, kWarning, kProgram, node, kNoNode,
         absl::StrCat(what, what == "messages" ? "" : " a second",
                      " are dropped there: no program is bound to their type (no receiver)"),
         {at_node("app show", node), at_node("node show", node)});
   }
 
   void consensus_stopped(NodeId node, StopCause cause) {
-    add(kWrong, kNode, node, kNoNode,
+    add(kConsensusStopped, kWrong, kNode, node, kNoNode,
         absl::StrCat("its consensus has stopped: ", describe_stop(cause, node)),
         {at_node("raft status", node), at_node("doctor", node)});
   }
 
   void lost_files(NodeId node, LostFiles lost) {
     if (lost == LostFiles::kNone) return;
-    add(kWrong, kNode, node, kNoNode,
+    add(kFilesLost, kWrong, kNode, node, kNoNode,
         absl::StrCat(describe(lost), ", so a restart may lose its data; fix: ", kLostFilesFix),
-        {"ringroad cluster backup --help", at_node("raft status", node)})
-        .name = "files_lost";
+        {"ringroad cluster backup --help", at_node("raft status", node)});
   }
 
   void no_room(NodeId node) {
-    add(kWrong, kNode, node, kNoNode,
+    add(kNoRoom, kWrong, kNode, node, kNoNode,
         "its disk has no space for another segment of the log: consensus waits until there is",
         {at_node("raft status", node), at_node("doctor", node)});
   }
 
   void certificate_ends(NodeId node) {
-    add(kWarning, kNode, node, kNoNode, "its certificate or its revocation list has to be renewed",
-        {at_node("node show", node)});
+    add(kCertificate, kWarning, kNode, node, kNoNode,
+        "its certificate or its revocation list has to be renewed", {at_node("node show", node)});
   }
 
   void buffers_low(NodeId node, const std::string& figures) {
-    add(kWrong, kNode, node, kNoNode, absl::StrCat("packet buffers are nearly gone", figures),
+    add(kBuffersLow, kWrong, kNode, node, kNoNode,
+        absl::StrCat("packet buffers are nearly gone", figures),
         {at_node("node show", node), at_node("doctor", node)});
   }
 
   void drops(NodeId node, const std::string& what) {
-    add(kWarning, kPort, node, kNoNode, what,
+    add(kDrops, kWarning, kPort, node, kNoNode, what,
         {at_node("port show", node), at_node("node show", node)});
   }
 

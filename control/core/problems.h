@@ -18,6 +18,7 @@
 #include "control/core/certificate_facts.h"
 #include "control/core/consensus_trouble.h"
 #include "control/core/disagreement.h"
+#include "control/core/lifecycle/verdict.h"
 #include "control/core/node_table.h"
 #include "control/core/partition.h"
 #include "control/core/rates.h"
@@ -55,6 +56,7 @@ std::string describe(const SilentPath& path);  // without the node's name and th
 std::uint64_t silent_peers(const std::vector<SilentPath>& paths);
 
 struct Problem {
+  ProblemKind kind{};
   ProblemSeverity severity = ProblemSeverity::kWarning;
   ProblemSubject subject = ProblemSubject::kNode;
   std::string text;  // "link to node 1 is down for 38 s; node 2 sees node 3"
@@ -63,8 +65,11 @@ struct Problem {
   std::vector<std::string> next;
   Restart restart = Restart::kNothing;
   std::optional<PortFault> port;  // set if it is about one port of this node
-  const char* name = nullptr;     // for scripts; only some problems have one
+  std::uint64_t affected = 0;     // the nodes to which the flags of its kind apply
+  std::uint64_t still_ready = 0;  // those among them whose programs do not suffer from it
   std::uint64_t concerned = 0;    // nodes that it concerns besides `node` and `peer`
+
+  const char* name() const { return rule_of(kind).name; }
 };
 
 // Where this node does not run as its configuration says.
@@ -109,13 +114,19 @@ struct LocalFacts {
   bool attached = false;
   std::string away_reason;  // why not attached
   Nanos away_since;
-  Nanos still_for;  // attached, and not heard of for so long; 0: it moves
+  Nanos still_for;           // attached, and not heard of for so long; 0: it moves
+  bool is_starting = false;  // attached, and without a report so far
   std::vector<Link> links;
-  bool port_up = true;  // at least one
+  std::uint64_t required_peers = 0;  // those of /cluster_nodes, without the discovered ones
+  bool port_up = true;               // at least one
   Nanos port_since;
   std::vector<PortFault> port_faults;
   std::vector<SilentPath> silent_paths;
   std::uint32_t buffers = 0, buffers_free = 0;
+  bool runs_consensus = false;
+  // As of the latest report, however briefly they have lasted.
+  bool lacks_leader = false, is_removed = false, is_catching_up = false, lags = false;
+  bool checks_streams = false;
   bool consensus_stopped = false, consensus_wants_room = false;
   StopCause stop_cause = StopCause::kDisk;
   LostFiles lost_files{};
@@ -137,7 +148,8 @@ struct LocalFacts {
   std::string drop_reason;  // the commonest of the last second
   ConfigGaps gaps;
   CertificateFacts certificate;
-  std::string audit_fault;  // why the audit log is not written; empty: nothing is wrong with it
+  std::string audit_fault;   // why the audit log is not written; empty: nothing is wrong with it
+  std::string record_fault;  // what is wrong with the cluster's record here; empty: nothing
   std::vector<std::string> discovery;  // what keeps nodes from finding each other, a sentence each
   NetworkShape network;                // without sides: not known
   std::uint64_t members = 0;           // of consensus, if this node runs it
@@ -152,8 +164,13 @@ bool are_buffers_low(std::uint32_t buffers, std::uint32_t buffers_free);
 // links at either end, or of the whole cluster.
 bool concerns(const Problem& problem, NodeId self);
 
-// The gravest first.
+// Those that status lists, the gravest first.
 std::vector<Problem> find_problems(const NodeTable& table, const LocalFacts& local, Nanos now);
+// The same, and those of the unlisted kinds.
+std::vector<Problem> find_all_problems(const NodeTable& table, const LocalFacts& local, Nanos now);
+
+// Why the other voters could not elect a leader without `node`, with the fix. Empty if they could.
+std::string describe_stranding(const NodeTable& table, const NetworkShape& network, NodeId node);
 
 // "38 s", "12 min", "3 h", "2 d"
 std::string describe_age(Nanos age);

@@ -4,11 +4,13 @@
 #include <string>
 #include <vector>
 
+#include "control/core/lifecycle/verdict.h"
 #include "dataplane/core/stream_counts.h"
 
 namespace ringroad::control {
 
 struct StreamProblem {
+  ProblemKind kind{};
   std::string text;  // without the node's name
   bool is_grave = false;
   bool is_of_cluster = false;        // each member reports it

@@ -60,10 +60,11 @@ std::vector<TableProblem> describe(const TableUses& tables, NodeId smallest_memb
     if (follows_budget && smallest_member != kNoNode) {
       absl::StrAppend(&text, "; the budget of node ", smallest_member.value, " sets the limit");
     }
-    problems.push_back({.name = is_full(use) ? "table_full" : "table_nearly_full",
-                        .is_grave = refuses,
-                        .text = absl::StrCat(text, "; fix: ", kTableFixes[i]),
-                        .next = listing_command(table)});
+    problems.push_back(
+        {.kind = is_full(use) ? ProblemKind::kTableFull : ProblemKind::kTableNearlyFull,
+         .is_grave = refuses,
+         .text = absl::StrCat(text, "; fix: ", kTableFixes[i]),
+         .next = listing_command(table)});
   }
   return problems;
 }

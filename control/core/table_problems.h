@@ -5,13 +5,14 @@
 #include <string>
 #include <vector>
 
+#include "control/core/lifecycle/verdict.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/table_use.h"
 
 namespace ringroad::control {
 
 // While writes are refused, expiring rows keep a table just below its limit, so it counts as full a
-// little earlier. tools/monitoring/alerts.py has the same thresholds.
+// little earlier.
 inline constexpr std::uint64_t kNearlyFullPercent = 80, kFullPercent = 99;
 
 constexpr bool has_reached(const StateTableUse& use, std::uint64_t percent) {
@@ -23,7 +24,7 @@ constexpr bool is_nearly_full(const StateTableUse& use) {
 }
 
 struct TableProblem {
-  const char* name;  // "table_full" or "table_nearly_full"
+  ProblemKind kind;
   bool is_grave;     // requests are refused
   std::string text;  // with the largest holder and the fix
   const char* next;  // the command that lists the table's contents

@@ -10,7 +10,6 @@
 #include "control/core/table_problems.h"
 #include "control/methods/byzantine_answers.h"
 #include "control/methods/method.h"
-#include "control/registry/consensus_answer.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
@@ -124,6 +123,7 @@ Json status_json(const ConsensusReport& s) {
               {"leases", s.leases},
               {"sessions", s.sessions},
               // Control knows these: add_trouble().
+              {"halted", nullptr},
               {"entries_behind", nullptr},
               {"behind_seconds", nullptr},
               {"leader_changes_in_a_minute", nullptr},
@@ -215,7 +215,8 @@ Json tables_json(const TableUses& tables) {
 
 // What lies behind the problems that cluster.status names, and whom the leader sends a snapshot.
 void add_trouble(const ConsensusCounts& counts, const ConsensusTrouble& trouble,
-                 const NodeTable& table, Json& result) {
+                 const NodeTable& table, const HealthVerdict& verdict, Json& result) {
+  result["halted"] = verdict.is_halted;
   result["tables"] = tables_json(counts.tables);
   result["smallest_member_id"] = node_or_null(counts.smallest_member.value);
   result["entries_behind"] = trouble.entries_behind;
@@ -305,6 +306,22 @@ Json changed(const ConsensusReport& status, std::uint16_t node, MembershipVerb v
           {"leader_id", node_or_null(status.leader)}};
 }
 
+// A refusal that the client may override. `make` gives the error its kind.
+RpcError refusal(RpcError (*make)(std::string), const std::string& risk, const char* advice,
+                 bool loses_entries = false) {
+  RpcError error = make(absl::StrCat("nothing is changed: ", risk, advice));
+  error.details = {{"risks", Json::array({risk})}, {"loses_entries", loses_entries}};
+  return error;
+}
+
+// A refusal that ends by itself.
+RpcError delay(RpcError (*make)(std::string), const std::string& progress, bool loses_entries) {
+  RpcError error = refusal(make, progress, "", loses_entries);
+  error.message = "nothing is changed yet: " + progress;
+  error.details["waits_for"] = progress;
+  return error;
+}
+
 // The voters that would be left, and which of them were not heard of lately.
 RpcError loses_quorum(const ConsensusReport& status, std::uint16_t node, MembershipVerb verb) {
   const std::uint64_t bit = node_bit(NodeId{node});
@@ -315,15 +332,15 @@ RpcError loses_quorum(const ConsensusReport& status, std::uint16_t node, Members
     const bool is_silent = knows_who_answers(status) && status.members[i].is_active == 0;
     if (is_silent && i + 1 != status.node) silent |= left & (std::uint64_t{1} << i);
   }
-  if (left == 0) return RpcError::conflict("nothing is changed: it is the only voter");
-  std::string text = absl::StrCat(
-      "nothing is changed: the voters would be ", describe_nodes(left), ", of which no ",
-      is_byzantine(status) ? "quorum answers" : "majority answers and stores");
+  if (left == 0) return refusal(RpcError::conflict, "it is the only voter", "");
+  std::string text =
+      absl::StrCat("the voters would be ", describe_nodes(left), ", of which no ",
+                   is_byzantine(status) ? "quorum answers" : "majority answers and stores");
   if (silent != 0) absl::StrAppend(&text, " (silent: ", describe_nodes(silent), ")");
-  return RpcError::conflict(absl::StrCat(text,
-                                         "; fix: start those that are down, or fix their disks; "
-                                         "or insist with --force: nothing can be written then "
-                                         "until they are back"));
+  return refusal(RpcError::conflict, text,
+                 "; fix: start those that are down, or fix their disks; "
+                 "or insist with --force: nothing can be written then "
+                 "until they are back");
 }
 
 std::string reason_in(const RegistryReply& reply) {
@@ -341,7 +358,10 @@ RpcError why_not_changed(const RegistryReply& reply, const ConsensusReport& repo
                          const host::MembershipRequest& request) {
   if (reply.error == DIST_REGISTRY_LOSES_QUORUM) {
     RpcError error = loses_quorum(report, request.node, request.verb);
-    if (!reply.body.empty()) absl::StrAppend(&error.message, "; also, ", reason_in(reply));
+    if (reply.body.empty()) return error;
+    absl::StrAppend(&error.message, "; also, ", reason_in(reply));
+    error.details["risks"].push_back(reason_in(reply));
+    error.details["loses_entries"] = request.verb == MembershipVerb::kRemove;
     return error;
   }
   if (!is_byzantine(report)) return error_of(reply);
@@ -357,10 +377,12 @@ Result change(RegistryCall& call, const Json& params, MembershipVerb verb) {
   const bool may_lose_quorum = params.value("may_lose_quorum", false);
   const RegistryReply reply = co_await ask_for_change(call, verb, node, may_lose_quorum);
   if (reply.error == DIST_REGISTRY_LOSES_STREAM) {
-    if (reply.answer().more) co_return RpcError::conflict(kNotYet + reason_in(reply));
-    co_return RpcError::conflict(
-        absl::StrCat("nothing is changed: ", reason_in(reply), "; or insist with --force",
-                     verb == MembershipVerb::kRemove ? ", and lose what only that node has" : ""));
+    const bool removes = verb == MembershipVerb::kRemove;
+    if (reply.answer().more) co_return delay(RpcError::conflict, reason_in(reply), removes);
+    co_return refusal(RpcError::conflict, reason_in(reply),
+                      removes ? "; or insist with --force, and lose what only that node has"
+                              : "; or insist with --force",
+                      removes);
   }
   if (!reply.ok() && !is_explained_by_report(reply.error)) co_return error_of(reply);
   ConsensusReport report;
@@ -450,65 +472,33 @@ Result with(RegistryCall& call, const Json& params) {
 }
 
 // A drained node hands leadership over again at once. What nodes tell may be some seconds old.
-std::string refuses_to_lead(const NodeTable& table, const NetworkShape& /*network*/,
-                            const Json& params) {
+std::optional<RpcError> refuses_to_lead(const NodeTable& table, const NetworkShape& /*network*/,
+                                        const HealthVerdict& /*verdict*/, const Json& params) {
   const auto id = params.at("node_id").get<std::uint16_t>();
   const NodeEntry* node = table.find(NodeId{id});
   const bool is_drained = node != nullptr && node->is_fresh(monotonic_now()) &&
                           node->record.summary->consensus == ConsensusPart::kDrained;
-  if (!is_drained) return "";
-  return absl::StrCat("node ", id, " is drained, and would hand leadership over again; fix: ",
-                      "ringroad node undrain ", id);
+  if (!is_drained) return std::nullopt;
+  return RpcError::failed(absl::StrCat(
+      "node ", id,
+      " is drained, and would hand leadership over again; fix: ", "ringroad node undrain ", id));
 }
 
 // Consensus checks only that the voters answer the present leader, which may be the one that goes.
-std::string why_stranded(const NodeTable& table, const NetworkShape& network, NodeId node) {
-  const std::uint64_t left = network.stranded_without(node, table.voters());
-  if (left == 0 || !has_node(table.voters(), node)) return "";
-  return absl::StrCat("nothing is changed: without node ", node.value, " the voters would be ",
-                      describe_nodes(left),
-                      ", of which none has links to a majority; fix: repair the links that "
-                      "ringroad cluster status names, or insist with --force");
+std::optional<RpcError> refuses_to_remove(const NodeTable& table, const NetworkShape& network,
+                                          const HealthVerdict& /*verdict*/, const Json& params) {
+  const std::string risk =
+      describe_stranding(table, network, NodeId{params.at("node_id").get<std::uint16_t>()});
+  if (risk.empty() || params.value("may_lose_quorum", false)) return std::nullopt;
+  return refusal(RpcError::failed, risk, "; or insist with --force");
 }
 
-std::string refuses_to_remove(const NodeTable& table, const NetworkShape& network,
-                              const Json& params) {
-  if (params.value("may_lose_quorum", false)) return "";
-  return why_stranded(table, network, NodeId{params.at("node_id").get<std::uint16_t>()});
-}
-
-// A drain comes before a stop, and another member may still need this one's entries.
-std::string refuses_to_drain(const NodeTable& table, const NetworkShape& network,
-                             const Json& params) {
-  if (params.value("force", false)) return "";
-  if (std::string why = why_stranded(table, network, table.self()); !why.empty()) return why;
-  for (const NodeEntry& node : table.nodes()) {
-    if (!node.is_fresh(monotonic_now()) || node.record.lost_files == LostFiles::kNone) continue;
-    return absl::StrCat("nothing is changed: on node ", node.node.value, ", ",
-                        describe(node.record.lost_files),
-                        "; fix: run ringroad cluster backup FILE now, then insist with --force");
-  }
-  if (const auto away = table.find(table.self())->record.streams.keepers_away;
-      std::popcount(away) > 1) {
-    return absl::StrCat("nothing is changed: ", describe_nodes(away),
-                        " are away, so this node may have the last copy of a stream; fix: start "
-                        "them, or insist with --force");
-  }
-  for (const NodeEntry& node : table.nodes()) {
-    if (node.node == table.self() || !node.is_fresh(monotonic_now())) continue;
-    const StreamHealth& health = node.record.streams;
-    if (health.entries_missing > 0) {
-      return absl::StrCat("nothing is changed: node ", node.node.value, " lacks ",
-                          health.entries_missing,
-                          " entries of its streams; next: ringroad cluster status; or insist with "
-                          "--force: what only this node has cannot be read while it is down");
-    }
-    if (health.is(StreamState::kChecking) || health.is(StreamState::kRepairing)) {
-      return absl::StrCat(kNotYet, "node ", node.node.value, " has ", health.entries_left,
-                          " entries left to check or fetch");
-    }
-  }
-  return "";
+std::optional<RpcError> refuses_to_drain(const NodeTable& /*table*/,
+                                         const NetworkShape& /*network*/,
+                                         const HealthVerdict& verdict, const Json& params) {
+  if (verdict.drain_obstacle.empty() || params.value("force", false)) return std::nullopt;
+  if (verdict.is_drain_delayed) return delay(RpcError::failed, verdict.drain_obstacle, false);
+  return refusal(RpcError::failed, verdict.drain_obstacle, "; or insist with --force");
 }
 
 // A drained node that still leads is a state in between, which nobody needs to see.

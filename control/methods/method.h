@@ -64,12 +64,13 @@ struct Method {
   RegistryCalls::Method ask = nullptr;
   // Whether a report shows what `ask` changed. The answer waits for that, as see_report() does.
   bool (*shows)(const NodeReport& report, NodeId self) = nullptr;
-  // Why `ask` would be in vain, by what is known here. Empty: it may not be.
-  std::string (*refuses)(const NodeTable& table, const NetworkShape& network,
-                         const nlohmann::json& params) = nullptr;
+  // Why `ask` would be in vain or harmful, by what is known here.
+  std::optional<RpcError> (*refuses)(const NodeTable& table, const NetworkShape& network,
+                                     const HealthVerdict& verdict,
+                                     const nlohmann::json& params) = nullptr;
   // Adds to the result of `ask` what this process knows: of its own node, and of the others.
   void (*adds)(const ConsensusCounts& counts, const ConsensusTrouble& own, const NodeTable& table,
-               nlohmann::json& result) = nullptr;
+               const HealthVerdict& verdict, nlohmann::json& result) = nullptr;
 };
 
 std::vector<Method> status_methods();

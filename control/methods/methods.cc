@@ -42,8 +42,10 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
   }
   if (method.refuses != nullptr) {
     parts.refresh();
-    const std::string reason = method.refuses(parts.state.table(), parts.state.network(), params);
-    if (!reason.empty()) co_return RpcError::failed(reason);
+    const NodeModel& state = parts.state;
+    const std::optional<RpcError> refusal =
+        method.refuses(state.table(), state.network(), state.verdict(monotonic_now()), params);
+    if (refusal) co_return *refusal;
   }
   RpcResult result =
       co_await parts.registry.run(method.ask, std::move(params), std::move(client), permit);
@@ -56,7 +58,8 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
     parts.refresh();
     const NodeModel& state = parts.state;
     if (state.is_live())
-      method.adds(state.report().consensus, state.trouble(), state.table(), *answer);
+      method.adds(state.report().consensus, state.trouble(), state.table(),
+                  state.verdict(monotonic_now()), *answer);
   }
   co_return result;
 }

@@ -1,7 +1,6 @@
 // The control process's own metrics. They are there without a dataplane too.
 #include <utility>
 
-#include "control/core/disagreement.h"
 #include "control/core/summary.h"
 #include "control/metrics/node_collector.h"
 
@@ -15,10 +14,8 @@ constexpr Metric<MetricsSnapshot> kControlMetrics[] = {
      "1 while the control process is attached to a dataplane. Otherwise the dataplane's metrics "
      "are absent.",
      &MetricsSnapshot::attached},
-    {kGauge, "dist_ready",
-     "1 while a dataplane is attached, at least one port and every configured link are up, and "
-     "consensus has caught up. /readyz says why not.",
-     &MetricsSnapshot::ready},
+    {kGauge, "dist_ready", "1 while the node is ready. /readyz says why not.",
+     +[](const MetricsSnapshot& snapshot) { return snapshot.verdict.unready.empty() ? 1.0 : 0.0; }},
     {kGauge, "dist_partition_lost_nodes",
      "Nodes that are unreachable, even through other nodes. They are down or partitioned from this "
      "node.",
@@ -140,36 +137,11 @@ constexpr Metric<GossipTotals> kGossipMetrics[] = {
      &GossipTotals::bytes_sent},
 };
 
-// By the bits of Summary::problems.
-constexpr std::pair<std::uint16_t, const char*> kProblems[] = {
-    {kProblemPortDown, "port_down"},
-    {kProblemPortSilent, "port_silent"},
-    {kProblemBuffersLow, "buffers_low"},
-    {kProblemDropsGrowing, "drops"},
-    {kProblemUnread, "unread_messages"},
-    {kProblemSlowReader, "slow_reader"},
-    {kProblemNoReceiver, "no_receiver"},
-    {kProblemLoss, "loss"},
-    {kProblemNoRoom, "no_room"},
-    {kProblemCertificate, "certificate"},
-    {kProblemBehind, "behind"},
-    {kProblemLeaderChanges, "leader_changes"},
-    {kProblemLeasesStill, "leases_still"},
-    {kProblemDiskSlow, "slow_disk"},
-    {kProblemChangeWaits, "change_waits"},
-    {kProblemSnapshotDamaged, "snapshot_damaged"},
-};
-
 void add_problems(const MetricsSnapshot& snapshot, FamilyList& families) {
   families.gauge("dist_problem",
                  "1 while the node has this problem, which `ringroad cluster status` explains.");
-  for (const auto& [problem, name] : kProblems) {
-    families.add((snapshot.problems & problem) != 0, {{"problem", name}});
-  }
-  families.add(snapshot.has_silent_path, {{"problem", "path_silent"}});
-  families.add(snapshot.has_lost_files, {{"problem", "files_lost"}});
-  for (std::size_t i = 0; i < kDisagreementNames.size(); ++i) {
-    families.add((snapshot.disagreements >> i & 1) != 0, {{"problem", kDisagreementNames[i]}});
+  for (const ProblemRule& rule : problem_rules()) {
+    families.add(snapshot.verdict.has(rule.kind), {{"problem", rule.name}});
   }
 }
 

@@ -42,13 +42,14 @@ constexpr char kIndex[] =
 // The last line is the reason, or "ready".
 HttpAnswer readiness(const MetricsSnapshot& snapshot) {
   std::string text;
-  for (const std::string& warning : snapshot.warnings) text += "warning: " + warning + "\n";
-  if (snapshot.ready) return {.body = text + "ready\n"};
-  return {.status = 503, .body = text + snapshot.unready + "\n"};
+  for (const std::string& warning : snapshot.verdict.warnings) text += "warning: " + warning + "\n";
+  if (snapshot.verdict.unready.empty()) return {.body = text + "ready\n"};
+  return {.status = 503, .body = text + snapshot.verdict.unready + "\n"};
 }
 
 HttpAnswer sync_state(const MetricsSnapshot& snapshot, bool must_vote) {
-  if (!snapshot.unsynced.empty()) return {.status = 503, .body = snapshot.unsynced + "\n"};
+  if (!snapshot.verdict.unsynced.empty())
+    return {.status = 503, .body = snapshot.verdict.unsynced + "\n"};
   if (must_vote && !snapshot.report.consensus.is_voter) {
     return {.status = 503, .body = "it is not a voter\n"};
   }

@@ -13,6 +13,7 @@
 #include "control/core/balancer.h"
 #include "control/core/discovery_counts.h"
 #include "control/core/gossip_totals.h"
+#include "control/core/lifecycle/verdict.h"
 #include "control/streams/stream_figures.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/host/control_protocol.h"
@@ -27,14 +28,7 @@ struct MetricsSnapshot {
   bool plain = true;                    // frames are not encrypted
   std::int64_t certificate_expiry = 0;  // seconds since 1970; 0: there is none
   bool attached = false;  // to a dataplane; without it, `report` and `applications` are stale
-  bool ready = false;     // attached, the port and all links up, and consensus has caught up
-  std::string unready;    // why not, one line; empty when ready
-  std::string unsynced;   // why the node is not in sync, one line; empty when it is
-  std::vector<std::string> warnings;  // of consensus, whether ready or not, a line each
-  std::uint16_t problems = 0;         // as the node's summary tells them to the others
-  std::uint16_t disagreements = 0;    // that concern this node; bit n: DisagreementKind n
-  bool has_silent_path = false;
-  bool has_lost_files = false;
+  HealthVerdict verdict;
   bool has_report = false;
   NodeReport report;
   host::ApplicationsReport applications;

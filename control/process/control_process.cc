@@ -20,7 +20,6 @@
 #include "asio/co_spawn.hpp"
 #include "control/base/rethrow.h"
 #include "control/base/wait_for_call.h"
-#include "control/state/readiness.h"
 #include "control/state/zones.h"
 #include "dataplane/system/clock.h"
 
@@ -282,6 +281,10 @@ void ControlProcess::update_services() {
 
 // Reads the latest counters for later questions.
 void ControlProcess::refresh() {
+  state_.known().required_peers = 0;
+  for (const PeerConfig& peer : configuration_.running().cluster_nodes) {
+    state_.known().required_peers |= node_bit(peer.node_id);
+  }
   auto report = std::make_unique<NodeReport>();
   auto applications = std::make_unique<host::ApplicationsReport>();
   if (channel_.read_report(*report)) {
@@ -321,19 +324,7 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   out.lacks_quorum =
       !state_.network().sides.empty() && state_.network().sides.front().quorum == Quorum::kNo;
   out.attached = state_.is_attached();
-  out.unready = unready_reason(state_, configuration_.running().cluster_nodes);
-  out.ready = out.unready.empty();
-  out.unsynced = unsynced_reason(state_);
-  out.warnings = warnings(state_);
-  const NodeEntry* self = state_.table().find(config.local_node.node_id);
-  out.problems = state_.is_live() && self->record.summary ? self->record.summary->problems : 0;
-  out.has_silent_path = !state_.silent_paths().empty();
-  out.has_lost_files = self->record.lost_files != LostFiles::kNone;
-  out.disagreements = 0;
-  for (const Disagreement& found : state_.disagreements()) {
-    if (!has_node(found.concerned(), out.node)) continue;
-    out.disagreements |= static_cast<std::uint16_t>(1U << static_cast<unsigned>(found.kind));
-  }
+  out.verdict = state_.verdict(monotonic_now());
   out.has_report = state_.has_report();
   out.report = state_.report();
   out.applications = state_.applications();

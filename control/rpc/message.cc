@@ -92,6 +92,7 @@ Json make_response(const Json& id, const RpcResult& result) {
   }
   const RpcError& error = std::get<RpcError>(result);
   response["error"] = {{"code", error.code}, {"message", error.message}};
+  if (error.details.is_object()) response["error"]["data"] = error.details;
   if (!error.kind.empty()) response["error"]["data"]["kind"] = error.kind;
   if (!error.faults.empty()) response["error"]["data"]["faults"] = error.faults;
   return response;

@@ -23,6 +23,9 @@ struct RpcError {
   std::string message;
   std::string kind;                 // of the interface's own errors; empty: JSON-RPC's
   std::vector<std::string> faults;  // of invalid_config
+  // Further members of the error's "data". A refusal that --force overrides has "risks", a list of
+  // sentences, and "loses_entries". It also has "waits_for" if the request will pass later.
+  nlohmann::json details{};
 
   static RpcError parse(std::string text) { return {-32700, std::move(text), "", {}}; }
   static RpcError invalid_request(std::string text) { return {-32600, std::move(text), "", {}}; }

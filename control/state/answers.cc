@@ -56,17 +56,20 @@ Json queues(const NodeReport::LinkRow& link) {
 }
 
 Json problem_json(const Problem& problem, const RestartCommands& restart_commands, Nanos now) {
-  Json json = {{"severity", problem.severity == ProblemSeverity::kWrong ? "wrong" : "warning"},
+  const ProblemRule& rule = rule_of(problem.kind);
+  Json json = {{"name", rule.name},
+               {"unready", rule.has(ProblemRule::kUnready)},
+               {"unsynced", rule.has(ProblemRule::kUnsynced)},
+               {"blocks_stop", blocks_stop(rule.name)},
+               {"severity", problem.severity == ProblemSeverity::kWrong ? "wrong" : "warning"},
                {"subject", subject_name(problem.subject)},
                {"text", problem.text},
                {"node_id", problem.node.value},
                {"peer_id", problem.peer == kNoNode ? Json(nullptr) : Json(problem.peer.value)},
                {"next", problem.next},
                {"mend", restart_commands.restart_command(problem.node, problem.restart)}};
-  if (problem.name != nullptr) json["name"] = problem.name;
   if (problem.port) {
     json["port_index"] = problem.port->index;
-    json["name"] = problem.port->is_silent ? "port_silent" : "port_down";
     json["since_seconds"] = seconds_of(now - problem.port->since);
   }
   return json;
@@ -468,6 +471,7 @@ Json node_status(const NodeModel& state, const ProcessFacts& process,
     return state.is_live() ? Json(figure) : Json(nullptr);
   };
   const NodeId id = config.local_node.node_id;
+  const HealthVerdict verdict = state.verdict(now);
   return {{"schema_version", 1},
           {"node_id", config.local_node.node_id.value},
           {"name", config.local_node.name},
@@ -477,6 +481,9 @@ Json node_status(const NodeModel& state, const ProcessFacts& process,
           {"address", to_string(config.local_node.bind_address)},
           {"port", config.local_node.bind_port},
           {"state", node_state_name(self->state)},
+          {"ready", verdict.unready.empty()},
+          {"in_sync", verdict.unsynced.empty()},
+          {"unsynced_reason", verdict.unsynced},
           {"version", process.version},
           {"plain", !config.security.tls_enabled},
           {"dataplane", dataplane_json(state, process, restart_commands, now)},

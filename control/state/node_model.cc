@@ -120,6 +120,28 @@ std::optional<ConsensusCounts::Agreement> agreement_to_report(const ConsensusCou
   return consensus.agreement.is_broken() ? std::optional(consensus.agreement) : std::nullopt;
 }
 
+void add_consensus_facts(const NodeReport& report, NodeId self, LocalFacts& facts) {
+  const ConsensusCounts& counts = report.consensus;
+  if (!counts.is_here) return;
+  facts.runs_consensus = true;
+  facts.lacks_leader = counts.leader == kNoNode;
+  facts.is_removed = counts.members != 0 && !has_node(counts.members, self);
+  facts.is_catching_up = is_catching_up(counts, report.time - report.started);
+  facts.lags = lags(counts);
+  facts.checks_streams = counts.checks_streams;
+  facts.consensus_stopped = counts.is_stopped;
+  facts.consensus_wants_room = counts.wants_room;
+  facts.lost_files = counts.lost_files;
+  facts.stop_cause = counts.agreement.stop_cause;
+  facts.awaits_history = counts.agreement.awaits_history;
+  facts.tables = counts.tables;
+  facts.smallest_member = counts.smallest_member;
+  facts.streams = counts.streams.health;
+  facts.byzantine = counts.byzantine;
+  facts.of_other_mode = counts.of_other_mode;
+  facts.members = counts.members | counts.byzantine.voters;
+}
+
 }  // namespace
 
 ConsensusPart part_in(const ConsensusCounts& consensus) {
@@ -384,6 +406,13 @@ void NodeModel::tick(Nanos now) {
     }
   }
   table_.tick(now);
+  const std::optional<ProblemKind> unsynced = verdict(now).unsynced_kind;
+  table_.own().record.unsynced = unsynced ? rule_of(*unsynced).name : "";
+}
+
+HealthVerdict NodeModel::verdict(Nanos now) const {
+  const LocalFacts facts = local_facts();
+  return judge_health(find_all_problems(table_, facts, now), table_.self(), facts.members);
 }
 
 void NodeModel::update_own_record(Nanos now) {
@@ -496,6 +525,7 @@ LocalFacts NodeModel::local_facts() const {
   }
   facts.zone_fault =
       zone_fault(config_, table_, has_report_ ? report_->consensus.voters_without_zone : 0);
+  facts.is_starting = !has_report_;
   if (!has_report_) return facts;
   facts.port_up = report_->is_any_port_up();
   facts.port_faults = port_faults();
@@ -503,20 +533,10 @@ LocalFacts NodeModel::local_facts() const {
   facts.port_since = report_->ports_since();
   facts.buffers = report_->buffers;
   facts.buffers_free = report_->buffers_free;
-  facts.consensus_stopped = report_->consensus.is_here && report_->consensus.is_stopped;
-  facts.consensus_wants_room = report_->consensus.is_here && report_->consensus.wants_room;
-  facts.lost_files = report_->consensus.lost_files;
-  facts.stop_cause = report_->consensus.agreement.stop_cause;
-  facts.awaits_history = report_->consensus.agreement.awaits_history;
+  add_consensus_facts(*report_, table_.self(), facts);
   facts.disagreements = disagreements();
   facts.leaderless_looks = consensus_.leaderless_looks();
   facts.consensus = trouble();
-  facts.tables = report_->consensus.tables;
-  facts.smallest_member = report_->consensus.smallest_member;
-  facts.streams = report_->consensus.streams.health;
-  facts.byzantine = report_->consensus.byzantine;
-  facts.of_other_mode = report_->consensus.of_other_mode;
-  facts.members = report_->consensus.members | report_->consensus.byzantine.voters;
   facts.unread_programs = programs_that(&ProgramRates::is_unread);
   facts.slow_programs = programs_that(&ProgramRates::is_slow);
   facts.unread = has_unread();

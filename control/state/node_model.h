@@ -71,8 +71,9 @@ class NodeModel {
   // The configuration in force; peers may have come and gone.
   void set_config(const NodeConfig& config, std::uint64_t version, Nanos now);
   const NodeConfig& config() const { return config_; }
-  // Other parts of the process set what they find out: gaps, certificate, audit_fault, discovery
-  // and member_gaps. local_facts() adds what follows from the reports.
+  // Other parts of the process set what they find out: gaps, certificate, audit_fault,
+  // record_fault, discovery, required_peers and member_gaps. local_facts() adds what follows from
+  // the reports.
   LocalFacts& known() { return known_; }
   const LocalFacts& known() const { return known_; }
   // Why links to these peers have no secret.
@@ -112,6 +113,8 @@ class NodeModel {
   // Of the whole cluster, at the last tick.
   const std::vector<Disagreement>& disagreements() const { return disagreements_.found(); }
   LocalFacts local_facts() const;
+  // Whether this node is ready, is in sync, and may stop, by the latest report.
+  HealthVerdict verdict(Nanos now) const;
 
   // The dataplane is attached, but does not write its ten reports a second: it is stopped or stuck.
   bool is_still() const { return known_.attached && still_for_ > kStillAfter; }

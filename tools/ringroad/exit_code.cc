@@ -24,7 +24,7 @@ constexpr std::array<std::pair<std::string_view, StatusCode>, 8> kKinds = {{
     {"conflict", StatusCode::kAborted},
     {"busy", StatusCode::kResourceExhausted},
 }};
-constexpr const char* kAnswered = "ringroad/answered";  // marks a status as the other side's word
+constexpr const char* kAnswered = "ringroad/answered";  // its value is the error's "data"
 // JSON-RPC 2.0, section 5.1.
 constexpr double kInvalidParams = -32602;
 constexpr double kNoSuchMethod = -32601;
@@ -68,15 +68,20 @@ absl::Status status_of_rpc_error(const nlohmann::json& error) {
     if (fault.is_string()) text += "\n  " + printable(fault.get<std::string>());
   }
   absl::Status status{code_of(error), text};
-  status.SetPayload(kAnswered, absl::Cord{});
+  status.SetPayload(kAnswered, absl::Cord{child_of(error, "data").dump()});
   return status;
 }
 
 bool is_rpc_error(const absl::Status& status) { return status.GetPayload(kAnswered).has_value(); }
 
+nlohmann::json data_of_rpc_error(const absl::Status& status) {
+  const auto data = status.GetPayload(kAnswered);
+  return data ? nlohmann::json::parse(std::string(*data)) : nlohmann::json();
+}
+
 absl::Status with_text(const absl::Status& status, std::string_view text) {
   absl::Status other{status.code(), to_absl(text)};
-  if (is_rpc_error(status)) other.SetPayload(kAnswered, absl::Cord{});
+  if (const auto data = status.GetPayload(kAnswered)) other.SetPayload(kAnswered, *data);
   return other;
 }
 

@@ -30,6 +30,8 @@ ExitCode exit_code_of(const absl::Status& status);
 absl::Status status_of_rpc_error(const nlohmann::json& error);
 // Whether the other side answered with this, so that the connection still stands.
 bool is_rpc_error(const absl::Status& status);
+// The "data" of that error, or null.
+nlohmann::json data_of_rpc_error(const absl::Status& status);
 absl::Status with_text(const absl::Status& status, std::string_view text);
 
 }  // namespace ringroad::cli

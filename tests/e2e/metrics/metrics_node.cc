@@ -31,13 +31,10 @@ class Figures final : public SnapshotSource {
 
   std::string page_json(std::optional<uid_t>) override { return page_; }
 
-  void become_ready() {
-    snapshot_->ready = true;
-    snapshot_->unready.clear();
-  }
+  void become_ready() { snapshot_->verdict.unready.clear(); }
   void lose_dataplane() {
-    snapshot_->attached = snapshot_->ready = false;
-    snapshot_->unready = "no dataplane";
+    snapshot_->attached = false;
+    snapshot_->verdict.unready = "no dataplane";
   }
 
  private:

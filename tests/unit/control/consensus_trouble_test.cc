@@ -309,45 +309,6 @@ TEST(TroubleOfARecord, GivesTheProblemsOfAnotherNodeTheirFigures) {
   EXPECT_EQ(texts(), std::vector<std::string>{});
 }
 
-TEST(InSync, NeedsAQuorumTheLogAndWholeStreams) {
-  const auto reason_with = [](auto ConsensusCounts::* field, auto value) {
-    ConsensusCounts counts;
-    counts.is_here = true;
-    counts.leader = NodeId{2};
-    counts.behind_for = kInSyncBehindMax;
-    counts.entries_behind = kInSyncEntriesMax;
-    counts.*field = value;
-    return unsynced_reason(counts);
-  };
-  const std::string behind = "it has not caught up with the log";
-  EXPECT_EQ(unsynced_reason(ConsensusCounts{}), "") << "a node without consensus";
-  EXPECT_EQ(reason_with(&ConsensusCounts::is_drained, true), "");
-  EXPECT_EQ(reason_with(&ConsensusCounts::is_stopped, true), "its consensus has stopped");
-  EXPECT_EQ(reason_with(&ConsensusCounts::wants_room, true), "its disk has no space for the log");
-  EXPECT_EQ(reason_with(&ConsensusCounts::leader, kNoNode), "it has no quorum");
-  EXPECT_EQ(reason_with(&ConsensusCounts::behind_for, kInSyncBehindMax * 2), behind);
-  EXPECT_EQ(reason_with(&ConsensusCounts::entries_behind, kInSyncEntriesMax + 1), behind);
-  EXPECT_EQ(reason_with(&ConsensusCounts::arriving_bytes_total, 1u), behind);
-  EXPECT_EQ(reason_with(&ConsensusCounts::checks_streams, true), "its streams are not whole yet");
-  EXPECT_TRUE(reason_with(&ConsensusCounts::lost_files, LostFiles::kSegment)
-                  .starts_with("a segment of its log was deleted"));
-
-  StreamCounts full;
-  full.health.set(StreamState::kDiskFull);
-  EXPECT_EQ(reason_with(&ConsensusCounts::streams, full), "its disk has no space for streams");
-  using Agreement = ConsensusCounts::Agreement;
-  for (const auto& [agreement, reason] : std::initializer_list<std::pair<Agreement, const char*>>{
-           {{.commit_waits_for = seconds(4), .state_equals = 4}, ""},
-           {{.commit_waits_for = seconds(5)}, "its writes do not commit"},
-           {{.awaits_history = true}, "it has not learned the id of its history yet"},
-           {{.of_other_history = 4}, ""},  // since it has a leader
-           {{.state_differs_from = 4}, "its data differs from that of node 3"},
-           {{.streams_differ_from = 4}, "its data differs from that of node 3"},
-           {{.lasting_leaders = 6}, "the cluster has two leaders: nodes 2 and 3"}}) {
-    EXPECT_EQ(reason_with(&ConsensusCounts::agreement, agreement), reason);
-  }
-}
-
 TEST(StreamTrouble, AFullDiskAboveTheReserveLacksSomethingOtherThanSpace) {
   for (const std::uint64_t free_mib : {0U, 127U, 128U, 419U}) {
     StreamHealth health{.free_bytes = free_mib << 20};

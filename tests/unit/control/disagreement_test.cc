@@ -215,7 +215,7 @@ TEST_F(Disagreements, NameEachSettingWithItsValuesAndNodes) {
                                      "3; another on nodes 1, 2 and 4; fix: ")));
   const Problem problem = find_problems(at(kOne).table, at(kOne).facts, now_).at(0);
   EXPECT_EQ(problem.severity, ProblemSeverity::kWarning);
-  EXPECT_STREQ(problem.name, "settings_differ");
+  EXPECT_STREQ(problem.name(), "settings_differ");
   EXPECT_THAT(problem.next,
               ElementsAre("ringroad config show --node 2", "ringroad config show --node 1"));
 }

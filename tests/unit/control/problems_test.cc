@@ -63,7 +63,7 @@ TEST_F(Problems, AdviseABackupWhenAnyMemberHasLostFiles) {
     const Problem found = only();
     EXPECT_EQ(found.text, "node 2: " + text);
     EXPECT_EQ(found.severity, ProblemSeverity::kWrong);
-    EXPECT_STREQ(found.name, "files_lost");
+    EXPECT_STREQ(found.name(), "files_lost");
     EXPECT_EQ(table_.at(kTwo).state, NodeState::kDegraded);
     table_.at(kTwo).record.lost_files = LostFiles::kNone;
   }
@@ -78,7 +78,7 @@ TEST_F(Problems, NameASilentPathOnce) {
             "other path, and no spare is left; fix: check that port's cable, switch, route and "
             "firewall at both ends, and endpoints/1 in /cluster_nodes");
   EXPECT_EQ(found.severity, ProblemSeverity::kWarning);
-  EXPECT_STREQ(found.name, "path_silent");
+  EXPECT_STREQ(found.name(), "path_silent");
   facts_.silent_paths.clear();  // now between two other nodes
   table_.at(kThree).record.silent_paths = bits({kTwo});
   EXPECT_TRUE(only().text.starts_with("node 3: one of its two paths to node 2 is silent"));
@@ -93,7 +93,7 @@ TEST_F(Problems, NameAMemberThatRunsWithoutConsensus) {
   facts_.members = bits({kOne, kTwo});
   EXPECT_TRUE(find().empty()) << "node 3 is no member, and node 2 has just started";
   facts_.members |= node_bit(kThree);
-  EXPECT_STREQ(only().name, "member_absent");
+  EXPECT_STREQ(only().name(), "member_absent");
   EXPECT_EQ(only().next.back(), "ringroad cluster remove 3");
   summary.consensus = ConsensusPart::kFollower;
   tell(table_, summary, now_);
@@ -112,11 +112,11 @@ TEST_F(Problems, WarnOfEachTableBeforeItIsFullAndAreGraveIfItRefusesWrites) {
     EXPECT_TRUE(find().empty());
     for (const std::uint64_t used : {800U, 989U}) {
       use.used = used;
-      EXPECT_STREQ(only().name, "table_nearly_full");
+      EXPECT_STREQ(only().name(), "table_nearly_full");
       EXPECT_EQ(only().severity, ProblemSeverity::kWarning);
     }
     use.used = 990;
-    EXPECT_STREQ(only().name, "table_full");
+    EXPECT_STREQ(only().name(), "table_full");
     EXPECT_EQ(only().severity == ProblemSeverity::kWarning,
               name == "running_jobs" || name == "unacknowledged");
   }
@@ -135,7 +135,7 @@ TEST_F(Problems, ReportTheLimitOfStreamsOnce) {
   facts_.streams.set(StreamState::kLimitReached, true);
   EXPECT_TRUE(only().text.starts_with("node 1: limit reached"));
   facts_.tables[static_cast<std::size_t>(StateTable::kStreams)] = {7, 7};
-  EXPECT_STREQ(only().name, "table_full");
+  EXPECT_STREQ(only().name(), "table_full");
 }
 
 constexpr ConsensusCounts::Byzantine kFourVoters{
@@ -388,7 +388,7 @@ TEST_F(Problems, NameTheNodeWhoseClockDiffersFromTheOthers) {
   EXPECT_TRUE(only().text.starts_with("node 3: its clock is 10 min behind nodes 1 and 2, "))
       << only().text;
   set_clocks(kNoon, kNoon, kNoon - 122);
-  EXPECT_STREQ(only().name, "clock_differs");
+  EXPECT_STREQ(only().name(), "clock_differs");
   table_.at(kThree).told = now_ - seconds(4);
   EXPECT_TRUE(find().empty()) << "the age of a record is no difference";
 }

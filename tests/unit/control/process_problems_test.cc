@@ -2,7 +2,7 @@
 #include <regex>
 #include <set>
 
-#include "control/state/readiness.h"
+#include "control/state/node_model.h"
 #include "process_fixture.h"
 
 namespace ringroad::control::test {
@@ -159,6 +159,45 @@ TEST_F(ProcessTest, GossipsWhatItsReplicaFindsAndShowsBothLeaders) {
   }
 }
 
+HealthVerdict verdict_of(const NodeModel& model) { return model.verdict(model.report().time); }
+
+TEST(NodeModel, IsInSyncWithAQuorumTheLogAndWholeStreamsAndGossipsWhyNot) {
+  const auto reason_with = [](auto ConsensusCounts::* field, auto value) {
+    const auto report = std::make_unique<NodeReport>();
+    report->time = seconds(100);
+    report->port_count = 1;
+    report->ports[0].is_up = true;
+    report->consensus = {.is_here = true,
+                         .leader = kTwo,
+                         .behind_for = kInSyncBehindMax,
+                         .entries_behind = kInSyncEntriesMax};
+    report->consensus.*field = value;
+    NodeModel model(NodeConfig{.local_node = {.node_id = kOne}}, report->time);
+    model.on_attached(report->time);
+    model.on_reports(*report, host::ApplicationsReport{}, report->time);
+    model.tick(report->time);
+    const std::string name = model.table().own().record.unsynced.value_or("nothing");
+    EXPECT_EQ(verdict_of(model).unsynced.empty(), name.empty());
+    return name + (verdict_of(model).unready.empty() ? "" : ", unready");
+  };
+  EXPECT_EQ(reason_with(&ConsensusCounts::is_here, false), "");
+  EXPECT_EQ(reason_with(&ConsensusCounts::is_drained, true), "");
+  EXPECT_EQ(reason_with(&ConsensusCounts::is_stopped, true), "consensus_stopped, unready");
+  EXPECT_EQ(reason_with(&ConsensusCounts::wants_room, true), "no_room");
+  EXPECT_EQ(reason_with(&ConsensusCounts::leader, kNoNode), "no_quorum, unready");
+  EXPECT_EQ(reason_with(&ConsensusCounts::behind_for, kInSyncBehindMax * 2), "lagging");
+  EXPECT_EQ(reason_with(&ConsensusCounts::entries_behind, kInSyncEntriesMax + 1), "lagging");
+  EXPECT_EQ(reason_with(&ConsensusCounts::arriving_bytes_total, 1u), "lagging");
+  EXPECT_EQ(reason_with(&ConsensusCounts::checks_streams, true), "streams_not_whole");
+  EXPECT_EQ(reason_with(&ConsensusCounts::lost_files, LostFiles::kSegment), "files_lost, unready");
+  StreamCounts full;
+  full.health.set(StreamState::kDiskFull);
+  EXPECT_EQ(reason_with(&ConsensusCounts::streams, full), "streams_disk_full");
+  EXPECT_EQ(
+      reason_with(&ConsensusCounts::agreement, ConsensusCounts::Agreement{.awaits_history = true}),
+      "awaits_history");
+}
+
 TEST(NodeModel, IsUnreadyOnlyIfItsOwnProgramsAreAffectedByADisagreement) {
   const auto report = std::make_unique<NodeReport>();
   report->started = report->time = monotonic_now();
@@ -175,22 +214,22 @@ TEST(NodeModel, IsUnreadyOnlyIfItsOwnProgramsAreAffectedByADisagreement) {
     model.on_reports(*report, host::ApplicationsReport{}, report->time);
     model.tick(report->time);
     const bool goes_on_alone = agreement.of_other_history != 0 && consensus.leader != kNoNode;
-    EXPECT_EQ(unsynced_reason(model).empty(), !agreement.is_broken() || goes_on_alone);
-    return unready_reason(model, {});
+    EXPECT_EQ(verdict_of(model).unsynced.empty(), !agreement.is_broken() || goes_on_alone);
+    return verdict_of(model).unready;
   };
   EXPECT_EQ(unready_with({.state_differs_from = 0b100, .state_equals = 0b10}), "");
-  EXPECT_EQ(
-      warnings(model),
-      std::vector<std::string>{"node 3: its replicated state differs from that of nodes 1 and 2"});
-  EXPECT_EQ(unready_with({.state_differs_from = 0b110}),
-            "node 1: its replicated state differs from that of nodes 2 and 3");
-  EXPECT_EQ(unready_with({.commit_waits_for = seconds(9)}),
-            "node 1: its writes do not commit: a test write has waited for 9 s");
+  EXPECT_TRUE(verdict_of(model).warnings.at(0).starts_with(
+      "node 3: its replicated state differs from that of nodes 1 and 2"));
+  EXPECT_TRUE(unready_with({.state_differs_from = 0b110})
+                  .starts_with("node 1: its replicated state differs from that of nodes 2 and 3"));
+  EXPECT_TRUE(
+      unready_with({.commit_waits_for = seconds(9)})
+          .starts_with("node 1: its writes do not commit: a test write has waited for 9 s"));
   EXPECT_NE(unready_with({.lasting_leaders = 0b11}), "");
   EXPECT_EQ(unready_with({.of_other_history = 0b100}), "");
   EXPECT_EQ(unready_with({}), "");
   consensus.leader = kNoNode;
-  EXPECT_NE(unready_with({.of_other_history = 0b110}), "");
+  EXPECT_TRUE(unready_with({.of_other_history = 0b110}).contains("another history"));
 }
 
 TEST(NodeModel, IsUnreadyWhileItsConsensusLacksEntriesAndWarnsOfTheRest) {
@@ -213,21 +252,22 @@ TEST(NodeModel, IsUnreadyWhileItsConsensusLacksEntriesAndWarnsOfTheRest) {
     }
   };
   look();
-  EXPECT_EQ(unready_reason(model, {}), "");
-  EXPECT_TRUE(warnings(model).empty());
+  EXPECT_EQ(verdict_of(model).unready, "");
+  EXPECT_TRUE(verdict_of(model).warnings.empty());
   consensus.behind_for = seconds(38);
   consensus.change_waits_for = seconds(5);
   look();
-  EXPECT_EQ(unready_reason(model, {}), "it has lacked entries of consensus for 38 s");
-  ASSERT_EQ(warnings(model).size(), 1u);
-  EXPECT_TRUE(warnings(model)[0].starts_with("a change of the members of consensus waits for 5 s"));
+  EXPECT_EQ(verdict_of(model).unready, "node 1: it has lacked entries of consensus for 38 s");
+  ASSERT_EQ(verdict_of(model).warnings.size(), 1u);
+  EXPECT_TRUE(verdict_of(model).warnings[0].starts_with(
+      "node 1: a change of the members of consensus waits for 5 s"));
   consensus.members = node_bit(kTwo);
   look();
-  EXPECT_EQ(unready_reason(model, {}), "it is no member of consensus");
+  EXPECT_EQ(verdict_of(model).unready, "node 1: it is no member of consensus");
   consensus.is_stopped = true;
   look();
-  EXPECT_EQ(unready_reason(model, {}), "its consensus has stopped");
-  EXPECT_TRUE(warnings(model).empty());
+  EXPECT_TRUE(verdict_of(model).unready.starts_with("node 1: its consensus has stopped"));
+  EXPECT_TRUE(verdict_of(model).warnings.empty());
 }
 
 TEST(NodeModel, StaysReadyWithAFullTableAndMakesItsHolderPrintable) {
@@ -243,10 +283,11 @@ TEST(NodeModel, StaysReadyWithAFullTableAndMakesItsHolderPrintable) {
   model.on_attached(report->time);
   model.on_reports(*report, host::ApplicationsReport{}, report->time);
   EXPECT_EQ(model.report().consensus.tables[2].holder.data(), std::string(71, 'x'));
-  EXPECT_EQ(unready_reason(model, {}), "");
-  EXPECT_EQ(unsynced_reason(model), "");
-  ASSERT_EQ(warnings(model).size(), 1u);
-  EXPECT_NE(warnings(model)[0].find("9 of 9; topic ?[2J?? \xc3\xa9? holds 8;"), std::string::npos);
+  EXPECT_EQ(verdict_of(model).unready, "");
+  EXPECT_EQ(verdict_of(model).unsynced, "");
+  ASSERT_EQ(verdict_of(model).warnings.size(), 1u);
+  EXPECT_NE(verdict_of(model).warnings[0].find("9 of 9; topic ?[2J?? \xc3\xa9? holds 8;"),
+            std::string::npos);
 }
 
 TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
@@ -267,17 +308,21 @@ TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
       model.on_reports(*report, host::ApplicationsReport{}, report->time);
       model.tick(report->time);
     }
-    return warnings(model);
+    std::vector<std::string> warnings = verdict_of(model).warnings;
+    std::erase_if(warnings, [](const std::string& text) { return text.contains("link to"); });
+    return warnings;
   };
-  EXPECT_EQ(send_for(3),
-            std::vector<std::string>{"port 0 is down for 3 s: messages take the other port"});
-  EXPECT_EQ(unready_reason(model, {}), "");
-  EXPECT_TRUE(send_for(3).back().starts_with("port 1 has sent 5 packets in 5 s and received none"));
+  EXPECT_EQ(send_for(3), std::vector<std::string>{
+                             "node 1: port 0 is down for 3 s: messages take the other port"});
+  EXPECT_EQ(verdict_of(model).unready, "");
+  EXPECT_TRUE(
+      send_for(3).back().starts_with("node 1: port 1 has sent 5 packets in 5 s and received none"));
   ++report->ports[1].statistics.packets_received;
   EXPECT_EQ(send_for(9).size(), 1u) << "a memif port that once received has only lost its peers";
   report->ports[1].is_up = false;
   send_for(1);
-  EXPECT_EQ(unready_reason(model, {}), "the port is down");
+  EXPECT_TRUE(verdict_of(model).unready.starts_with("node 1: its port is down"));
+  EXPECT_TRUE(verdict_of(model).has(ProblemKind::kPortDown));
 }
 
 TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {

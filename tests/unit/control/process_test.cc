@@ -57,7 +57,7 @@ TEST_F(ProcessTest, AnswersEveryMethodThatOnlyTells) {
   EXPECT_EQ(applications[0]["name"], "gen\xef\xbf\xbd") << "no longer than it is, and valid UTF-8";
   MetricsSnapshot snapshot;
   process_->snapshot(snapshot);
-  EXPECT_TRUE(snapshot.ready) << snapshot.unready;
+  EXPECT_EQ(snapshot.verdict.unready, "");
   EXPECT_EQ(snapshot.report.buffers, 4'096u);
   EXPECT_EQ(snapshot.channel.attachments, 1u);
 }

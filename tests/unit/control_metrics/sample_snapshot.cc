@@ -213,11 +213,13 @@ std::unique_ptr<MetricsSnapshot> attached_node() {
   snapshot->version = "0.1.0";
   snapshot->certificate_expiry = 1'800'000'000;
   snapshot->attached = true;
-  snapshot->unready = "link to node 3 is connecting";
+  snapshot->verdict.unready = "link to node 3 is connecting";
   snapshot->has_report = true;
   snapshot->control_uptime_seconds = 12.5;
-  snapshot->problems = kProblemBehind | kProblemSnapshotDamaged;
-  snapshot->disagreements = 0b10;  // two leaders
+  for (const ProblemKind kind :
+       {ProblemKind::kBehind, ProblemKind::kSnapshotDamaged, ProblemKind::kTwoLeaders}) {
+    snapshot->verdict.kinds.set(static_cast<std::size_t>(kind));
+  }
   snapshot->nodes_lost = 2;
   snapshot->links_cut = 3;
   snapshot->lacks_quorum = true;

@@ -41,7 +41,8 @@ absl::StatusOr<ExitCode> drain(Session& session, const Given& given) {
   if (!before.ok()) return before.status();
   auto answer = given.has("--force") ? ask_consensus(session, "node.drain")
                                      : ask_until_safe(session, "node.drain", json::object());
-  if (given.has("--force") && tell_risk(session, answer.status())) {
+  if (given.has("--force") && text_of(data_of_rpc_error(answer.status()), "kind") == "failed") {
+    tell_risks(session, answer.status());
     answer = ask_consensus(session, "node.drain", {{"force", true}});
   }
   if (!answer.ok()) return answer.status();

@@ -225,12 +225,15 @@ std::string draw_status(const json& answer, const Look& look) {
                     .text(look);
 }
 
+// Only control has the verdict. While it is away, the dataplane's own report has to do.
 ExitCode judge(const json& answer) {
-  const bool is_well = child_of(answer, "leader_id").is_number() &&
-                       child_of(answer, "stopped").is_null() && !flag_of(answer, "wants_room") &&
-                       !flag_of(answer, "files_lost") &&
-                       list_of(child_of(answer, "byzantine"), "accused").empty();
-  return is_well ? ExitCode::kOk : ExitCode::kUnhealthy;
+  const bool is_halted = child_of(answer, "halted").is_boolean()
+                             ? flag_of(answer, "halted")
+                             : !child_of(answer, "stopped").is_null() ||
+                                   flag_of(answer, "wants_room") || flag_of(answer, "files_lost") ||
+                                   !list_of(child_of(answer, "byzantine"), "accused").empty();
+  return child_of(answer, "leader_id").is_number() && !is_halted ? ExitCode::kOk
+                                                                 : ExitCode::kUnhealthy;
 }
 
 // "node 3 is removed; voters: 1, 2".
@@ -254,13 +257,8 @@ absl::StatusOr<json> force_change(Session& session, const std::string& method, j
   if (!has_slots(*status)) {
     auto plain = ask_consensus(session, method, params);
     if (plain.ok() || absl::IsCancelled(plain.status())) return plain;
-    const std::string_view why = message_of(plain.status());
-    const bool is_of_quorum =
-        why.find("the voters would be") != why.npos && why.find("; also, ") == why.npos;
-    if (!tell_risk(session, plain.status())) {
-      session.tell(
-          cat("--force goes on, though the change could not be checked: ", printable(why)));
-    } else if (!is_of_quorum && method == "cluster.remove") {
+    tell_risks(session, plain.status());
+    if (flag_of(data_of_rpc_error(plain.status()), "loses_entries")) {
       session.tell(
           cat("entries that only node ", count_of(params, "node_id"), " has will be lost"));
     }

@@ -102,7 +102,7 @@ Flushes measure_flushes(const std::string& folder) {
 bool is_disk_stalled(const Machine& machine) {
   const auto is_own_stall = [&](const nlohmann::json& problem) {
     return count_of(problem, "node_id") == machine.status_number("/node_id") &&
-           text_of(problem, "text").ends_with(control::kDiskStallFix);
+           text_of(problem, "name") == "slow_disk" && text_of(problem, "severity") == "wrong";
   };
   return machine.control_waits_for_disk() ||
          std::ranges::any_of(list_of(machine.status(), "problems"), is_own_stall);

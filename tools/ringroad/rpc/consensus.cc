@@ -1,7 +1,6 @@
 #include "tools/ringroad/rpc/consensus.h"
 
 #include "absl/strings/escaping.h"
-#include "absl/strings/str_split.h"
 #include "control/registry/consensus_answer.h"
 #include "dataplane/config/parse_json.h"
 #include "dataplane/system/text.h"
@@ -92,24 +91,25 @@ absl::StatusOr<json> ask_until_safe(Session& session, const std::string& method,
   for (;;) {
     const Deadline next = Clock::now() + std::chrono::seconds(1);
     auto answer = ask_consensus(session, method, params);
-    const std::string_view why = message_of(answer.status());
+    const std::string progress = text_of(data_of_rpc_error(answer.status()), "waits_for");
     const auto most = session.settings.timeout_seconds;
     const std::chrono::duration<double> took = std::max(next, Clock::now()) - begun;
-    if (!why.starts_with(control::kNotYet) || (most && took.count() + 0.1 >= *most)) return answer;
-    session.tell(cat("waits: ", printable(why.substr(sizeof control::kNotYet - 1))));
+    if (progress.empty() || (most && took.count() + 0.1 >= *most)) return answer;
+    session.tell(cat("waits: ", progress));
     if (session.interrupts.wait(-1, 0, next) == Interrupts::Wake::kStopped) return interrupted();
   }
 }
 
-bool tell_risk(Session& session, const absl::Status& refusal) {
-  std::string_view text = message_of(refusal);
-  if (!text.starts_with("nothing is changed")) return false;
-  text.remove_prefix(text.find(": ") + 2);
-  const std::vector<std::string> reasons = absl::StrSplit(to_absl(text), "; also, ");
-  for (const std::string& reason : reasons) {
-    session.tell(cat("--force goes on, though ", printable(reason.substr(0, reason.find("; ")))));
+void tell_risks(Session& session, const absl::Status& refusal) {
+  const json data = data_of_rpc_error(refusal);
+  const json& risks = list_of(data, "risks");
+  for (const json& risk : risks) {
+    if (risk.is_string())
+      session.tell(cat("--force goes on, though ", printable(risk.get<std::string>())));
   }
-  return true;
+  if (!risks.empty()) return;
+  session.tell(cat("--force goes on, though the change could not be checked: ",
+                   printable(message_of(refusal))));
 }
 
 json bytes_json(const std::string& bytes) { return {{"hex", absl::BytesToHexString(bytes)}}; }

@@ -23,8 +23,8 @@ absl::StatusOr<nlohmann::json> await_consensus(Session& session, const std::stri
 // their progress and asks again for as long as waiting helps.
 absl::StatusOr<nlohmann::json> ask_until_safe(Session& session, const std::string& method,
                                               const nlohmann::json& params);
-// For --force: says why the change was refused without it. False: that error is no such refusal.
-bool tell_risk(Session& session, const absl::Status& refusal);
+// For --force: says why the change was refused without it.
+void tell_risks(Session& session, const absl::Status& refusal);
 
 nlohmann::json bytes_json(const std::string& bytes);
 
