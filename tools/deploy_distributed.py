@@ -16,8 +16,8 @@ import typing
 if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # ctrl-C prints no traceback
 
-from local_cluster import (authority, ending, joining, migration, places, programs, rolling,
-                           single_node, starting)
+from local_cluster import (authority, ending, joining, last_copy, migration, places, programs,
+                           rolling, single_node, starting, traces)
 from local_cluster.command_line import (Options, check_directory, help_of, parse, read_number,
                                         wrong_usage)
 from local_cluster.console import count_nodes, report, say, warn
@@ -277,7 +277,8 @@ def run_status(deployment: Deployment, as_json: bool) -> int:
         say(f"node {node} lies, until: {ME} restart {node}{deployment.option}")
     if {deployment.state(name) for name in deployment.names()} == {"dead"}:
         warn("nothing of it runs, as after a restart of the machine",
-             f"{ME} start{deployment.option}    or {ME} destroy{deployment.option}")
+             f"{ME} start{deployment.option}"
+             + f"    or {ME} destroy{deployment.option}" * (not deployment.is_single))
         return 5
     for problem in status["problems"]:
         warn(problem["text"], problem["mend"])
@@ -323,11 +324,17 @@ def run_logs(deployment: Deployment, words: list[str], follow: bool) -> int:
 def run_destroy(deployment: Deployment, is_forced: bool) -> int:
     has_marker = os.path.isfile(deployment.marker)
     has_join_key = os.path.isfile(f"{deployment.directory}/{JOIN_KEY}")
+    asks = not (is_forced or deployment.dry_run)
+    lost = {} if has_marker else traces.running_deployments().get(deployment.directory, {})
+    if asks and any(map(traces.is_supervisor, lost.values())):  # only init and join start those
+        last_copy.confirm(f"the node in {deployment.directory}", "some of its files are gone")
     if has_marker or not (ending.end_lost(deployment) or has_join_key):
         if os.path.isdir(deployment.directory) and not has_marker:
             raise Failed(f"{deployment.directory}: was not made by deploy, and stays as it is")
         deployment.open_locked()
-        keeps_key = not (is_forced or deployment.dry_run) and authority.may_be_last(deployment)
+        if asks:
+            last_copy.check(deployment)
+        keeps_key = not deployment.dry_run and authority.may_be_last(deployment)
         ending.end_all(deployment)
         if keeps_key:
             authority.keep(deployment)

@@ -93,6 +93,10 @@ class Quickstart:
         if not os.path.isfile(self.deployment.marker):
             return False
         self.deployment.open()
+        if self.deployment.is_single:
+            raise Failed(f"this machine has a node of cluster {self.deployment.cluster}; to run "
+                         "the quickstart beside it, first run: export "
+                         "RINGROAD_RUNTIME_DIR=$(mktemp -d)")
         if self.deployment.cluster != CLUSTER:
             raise Failed(f"another cluster is deployed; end it first: {DEPLOY} destroy")
         return True

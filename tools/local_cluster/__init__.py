@@ -3,6 +3,7 @@
 deployment.py        a cluster that outlives the program which started it
 joining.py           init and join: one node of a cluster of several machines
 installing.py        where that node's files go; units.py and supervisor.py keep it running
+service_files.py     root's access to the directories of that node's user
 deploying_hosts.py   a cluster on other machines, by ssh
 temporary_cluster.py a cluster that ends with that program
 node_files.py        the files of one node, its configuration first

@@ -7,10 +7,9 @@ import hashlib
 import os
 import pathlib
 import re
-import shutil
 import tempfile
 
-from local_cluster import members, places
+from local_cluster import members, places, service_files
 from local_cluster.console import say
 from local_cluster.deployment import Deployment
 from local_cluster.waiting import Failed, TimedOut, until
@@ -40,9 +39,10 @@ def has_key(deployment: Deployment) -> bool:
 
 def expect_key(deployment: Deployment) -> None:
     """The control process fills the folder when the node becomes a voter."""
-    os.makedirs(deployment.authority_folder, mode=0o700, exist_ok=True)
+    service_files.make_directory(deployment.authority_folder)
     if not has_key(deployment):
-        pathlib.Path(deployment.authority_folder, "pending").touch()
+        with service_files.staged(f"{deployment.authority_folder}/pending") as path:
+            pathlib.Path(path).touch()
 
 
 def await_issuers(deployment: Deployment, besides: int = 0) -> None:
@@ -86,8 +86,8 @@ def keep(deployment: Deployment) -> None:
     is_roots = os.geteuid() == 0 and deployment.systemd
     parent = os.path.dirname(places.SYSTEM_NODE if is_roots else own)
     os.makedirs(parent, exist_ok=True)
-    kept = shutil.move(deployment.authority_folder,
-                       tempfile.mkdtemp(prefix="ringroad-authority-", dir=parent))
+    kept = f"{tempfile.mkdtemp(prefix='ringroad-authority-', dir=parent)}/ca"
+    service_files.move(deployment.authority_folder, kept)
     say(f"keep     {kept}: it may be the last key that signs the cluster's certificates\n"
         "         if the cluster runs on, see \"When no node can issue\" in machines.md. Otherwise "
         "delete it")

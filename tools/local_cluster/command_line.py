@@ -95,7 +95,7 @@ OPTIONS: dict[str, list[tuple[str, Kind, str]]] = {"init, join, invite, restart"
 ], "restart, destroy, leave, migrate, deploy --hosts": [
     ("--force", A_FLAG, "restart --rolling, deploy --hosts: stop a node even if another member "
      "lacks a quorum, log entries or copies of streams. restart: accept an edited file that cuts "
-     "the node off from its cluster. destroy, leave: delete the cluster's last issuing key too. "
+     "the node off from its cluster. destroy, leave: delete the last copy of the data, unasked. "
      "migrate: do not wait for a healthy cluster"),
 ], "restart": [
     ("--rolling", A_FLAG, "one node at a time; after init or join, this machine's, in its turn"),

@@ -83,6 +83,7 @@ class Deployment:
     patience: int = 20  # seconds for a process to get ready, or to end
     dry_run: bool = False
     is_installed: bool = False  # the units and the owner of root's files are up to date
+    is_gateway_chosen: bool = False  # its address comes from root, and not from the node's user
     ports_lock: int | None = None  # a descriptor; see starting.claim_ports()
     locked: typing.IO[str] | None = None
     log_sizes: dict[str, int] = dataclasses.field(default_factory=dict)  # at the launch, by process
@@ -94,7 +95,9 @@ class Deployment:
             return cls(directory, directory)
         users = (os.getuid(), places.caller())
         for sockets in places.known_directories():
-            path = f"{sockets}/deployment"  # in /run/ringroad, the node's user could make it
+            if sockets == places.SYSTEM and places.owner_of(sockets) not in users:
+                continue  # the node's user could put a deployment of its own there
+            path = f"{sockets}/deployment"
             if places.owner_of(path) in users and places.owner_of(f"{path}/deployment") in users:
                 return cls(os.readlink(path) if os.path.islink(path) else path, sockets)
         lasting = places.node_directory(places.runtime_directory())
@@ -181,8 +184,6 @@ class Deployment:
         self.open()
         self.lock()
         self.open()
-        if self.is_system:
-            units.check_links(self.directory, self.node)
 
     def lock(self) -> None:
         """Waits for the lock that a program must hold to change the deployment."""

@@ -1,13 +1,14 @@
 """Puts a machine's node where it belongs, for root and for a user, and removes it from there."""
 from __future__ import annotations
 
+import contextlib
 import glob
 import json
 import os
 import pathlib
 import shutil
 
-from local_cluster import places, programs, units
+from local_cluster import places, programs, service_files, units
 from local_cluster.console import warn
 from local_cluster.deployment import CARD_PAGES, Deployment
 from local_cluster.place import IS_INSTALLED, ON_HOST, RESERVE
@@ -52,7 +53,6 @@ def system_paths(node: int) -> list[str]:
 
 def check_free(node: int) -> None:
     """Root's node later removes these files, so they must not be another's."""
-    units.check_links(places.SYSTEM_NODE, node)
     for path in filter(os.path.lexists, system_paths(node)):
         raise Failed(f"{path}: belongs to a node that was set up another way", "move it away")
 
@@ -75,6 +75,8 @@ def _install_system(deployment: Deployment) -> None:
             os.path.dirname(build) if IS_INSTALLED else build, data=deployment.data,
             writable=[deployment.data, *map(units.granted, units.outside(config))],
             more={"dataplane": [reserve] * bool(deployment.card),
+                  "gateway": units.low_port_lines(deployment.node, config,
+                                                  deployment.is_gateway_chosen),
                   "control": [marker] * (deployment.directory != places.SYSTEM_NODE)})
     except (ValueError, KeyError, TypeError, AttributeError):
         raise Failed(f"{deployment.config_of(deployment.node)}: is no configuration",
@@ -112,12 +114,10 @@ def prepare(deployment: Deployment) -> None:
 
 
 def remove_system_files(deployment: Deployment) -> None:
-    units.check_links(deployment.directory, deployment.node)
-    config, tls, authority, packaged_data = system_paths(deployment.node)
-    for path in glob.glob(f"{config}*") + glob.glob(f"{deployment.audit_file}*"):
-        os.unlink(path)
-    for path in (tls, authority, packaged_data):
-        shutil.rmtree(path, ignore_errors=True)
+    config, *folders = system_paths(deployment.node)
+    for path in glob.glob(f"{config}*") + glob.glob(f"{deployment.audit_file}*") + folders:
+        with contextlib.suppress(OSError):  # a mount point stays
+            service_files.remove(path)
 
 
 def remove(deployment: Deployment) -> None:

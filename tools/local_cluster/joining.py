@@ -25,7 +25,7 @@ import tempfile
 import typing
 
 from local_cluster import (addresses, authority, ending, members, node_files, places, programs,
-                           single_node, starting, units)
+                           service_files, single_node, starting)
 from local_cluster.command_line import Options, same_command, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
@@ -67,12 +67,10 @@ def read_token(words: list[str], options: Options) -> Token:
 def _undo(deployment: Deployment) -> None:
     """A token that has fetched a certificate works again only with the same key."""
     ending.end_quietly(deployment)
-    if deployment.is_system:
-        units.check_links(deployment.directory, deployment.node)
     kept = f"{deployment.directory}/{JOIN_KEY}"
     if deployment.authority:
         with contextlib.suppress(FileNotFoundError):
-            shutil.copy2(f"{deployment.tls_folder}/node.key", f"{kept}.new")
+            service_files.copy(f"{deployment.tls_folder}/node.key", f"{kept}.new")
             os.replace(f"{kept}.new", kept)
     ending.remove(deployment, keeps_join_key=os.path.exists(kept))
 
@@ -119,8 +117,9 @@ def _say_what_next(deployment: Deployment) -> None:
             "the node)")
     single_node.say_manager(deployment)
     if deployment.gateway() and authority.has_key(deployment):
-        say("clients  get their certificates from: ringroad cert create --client NAME "
-            + os.path.dirname(deployment.authority_folder))
+        say("clients  get their certificates from: "
+            + f"sudo -u {places.SYSTEM_USER} " * deployment.is_system
+            + "ringroad cert create --client NAME " + os.path.dirname(deployment.authority_folder))
     members.say_state(deployment)
 
 
@@ -294,7 +293,7 @@ def _must_start_over(deployment: Deployment, token: Token) -> bool:
         return False
     with contextlib.suppress(CliFailed), tempfile.TemporaryDirectory(
             dir=f"{deployment.directory}/tmp") as folder:
-        shutil.copy(f"{deployment.tls_folder}/node.key", folder)
+        service_files.copy(f"{deployment.tls_folder}/node.key", f"{folder}/node.key")
         cluster = _ask_inviter(deployment, token, "--certificate", folder=folder)["cluster"]
         return all(one["node_id"] != deployment.node for one in (cluster, *cluster["members"]))
     return False
@@ -302,9 +301,10 @@ def _must_start_over(deployment: Deployment, token: Token) -> bool:
 
 def _ask_inviter(deployment: Deployment, token: Token, *options: str, folder: str = "") -> Json:
     try:
-        return programs.cli(deployment.build, "cluster", "enroll", "-",
-                            folder or deployment.tls_folder, "--timeout",
-                            str(deployment.patience), *options, given=token.text)
+        with service_files.borrowed(folder or deployment.tls_folder,
+                                    f"{deployment.directory}/tmp") as keys:
+            return programs.cli(deployment.build, "cluster", "enroll", "-", keys, "--timeout",
+                                str(deployment.patience), *options, given=token.text)
     except CliFailed as failed:
         if failed.cli_code == CliFailed.UNREACHABLE:
             failed.mend = f"see that the node there runs, and allow TCP port {token.port} to it"

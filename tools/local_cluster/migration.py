@@ -13,8 +13,8 @@ import shutil
 import subprocess
 import typing
 
-from local_cluster import (ending, installing, node_files, places, programs, single_node, starting,
-                           units)
+from local_cluster import (ending, installing, node_files, places, programs, service_files,
+                           single_node, starting, units)
 from local_cluster.command_line import Options
 from local_cluster.console import say
 from local_cluster.deployment import COMPLETE, FOLDERS, Deployment
@@ -54,23 +54,17 @@ def _moved(value: typing.Any, moves: dict[str, str]) -> typing.Any:
     return value
 
 
-def _delete(path: str) -> None:
-    if os.path.isdir(path) and not os.path.islink(path):
-        shutil.rmtree(path)
-    elif os.path.lexists(path):
-        os.unlink(path)
-
-
 def _copy(source: str, target: str) -> None:
     os.makedirs(os.path.dirname(target), mode=0o700, exist_ok=True)
-    for options in ("-al", "-a"):
-        _delete(target)
-        done = subprocess.run(["cp", options, source, target], capture_output=True, text=True,
-                              check=False)
-        if done.returncode == 0:
-            return
-    _delete(target)
-    raise Failed(done.stderr.strip(), f"free some space there (df {os.path.dirname(target)})")
+    service_files.remove(target)
+    with service_files.staged(target) as draft:
+        for options in ("-al", "-a"):
+            done = subprocess.run(["cp", options, source, draft], capture_output=True, text=True,
+                                  check=False)
+            if done.returncode == 0:
+                return
+            service_files.remove(draft)
+        raise Failed(done.stderr.strip(), f"free some space there (df {os.path.dirname(target)})")
 
 
 def _new_config(old: Deployment, new: Deployment, moves: dict[str, str]) -> Json:
@@ -134,7 +128,7 @@ def _move(old: Deployment, new: Deployment, moves: dict[str, str], config: Json)
     node_files.replace(new.config_of(new.node), config)
     _switch(old, new)
     for source in present:
-        _delete(source)
+        service_files.remove(source)
     if new.config_of(new.node) != old.config_of(old.node):
         for path in glob.glob(f"{glob.escape(old.config_of(old.node))}*"):
             os.unlink(path)
@@ -144,7 +138,7 @@ def _move(old: Deployment, new: Deployment, moves: dict[str, str], config: Json)
                 shutil.rmtree(path)
             else:  # old logs, and files of the operator
                 subprocess.run(["cp", "-a", path, new.directory], check=True)
-                _delete(path)
+                service_files.remove(path)
         os.rmdir(old.directory)
     for name in ("services", "balance", "receivers", "peers.pem") * new.is_system:
         with contextlib.suppress(FileNotFoundError):  # they belong to root
@@ -163,6 +157,7 @@ def migrate(deployment: Deployment, options: Options) -> int:
     moves = _moves(old, new)
     config = _new_config(old, new, moves)
     if new.is_system and not old.is_system:  # until now only root could write the configuration
+        deployment.is_gateway_chosen = True
         log = os.path.normpath(config["consensus"]["directory"])
         new.data = "" if places.is_of_system_user(log) else log
     if new.is_system and "--force" not in options:

@@ -6,12 +6,12 @@ changes when it comes, moves or leaves.
 import contextlib
 import json
 import os
-import shutil
 import socket
 import typing
 
-from local_cluster import (addresses, authority, cards, deploying, ending, installing, members,
-                           node_files, places, programs, rolling, starting, units)
+from local_cluster import (addresses, authority, cards, deploying, ending, installing, last_copy,
+                           members, node_files, places, programs, rolling, service_files, starting,
+                           units)
 from local_cluster.command_line import Options, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import CARD_PAGES, FOLDERS, NEW, Deployment
@@ -126,6 +126,7 @@ def _set_options(deployment: Deployment, config: Json, options: Options) -> None
     if "--gateway-listen" in options:
         gateway = config.setdefault("gateway", {})
         gateway["listen"] = options["--gateway-listen"]
+        deployment.is_gateway_chosen = True
         if not os.path.isdir(f"{places.SYSTEM_CONFIG}/tls/gateway"):  # the default directory
             gateway.setdefault("tls", {}).setdefault("directory", deployment.tls_folder)
 
@@ -148,7 +149,7 @@ def _take_id(deployment: Deployment, node: int) -> None:
         return
     for source, target in zip(staged, (deployment.tls_folder, deployment.authority_folder)):
         if os.path.isdir(source):
-            shutil.move(source, target)
+            service_files.move(source, target)
     if deployment.directory != places.SYSTEM_NODE:
         deployment.remember("data", f"{deployment.directory}/consensus/node-{node}")
 
@@ -156,12 +157,13 @@ def _take_id(deployment: Deployment, node: int) -> None:
 def _make_log(deployment: Deployment, first_members: typing.Iterable[int], backup: str,
               mtu: int) -> Json:
     """Returns the limits that the backup requires."""
-    place = deployment.build, deployment.log_folder, deployment.node, first_members
-    if not backup:
-        node_files.make_log(*place, deployment.cluster)
-        return {}
-    say(f"restore  {backup}")
-    limits = node_files.restore_log(*place, deployment.cluster, backup, mtu, "nothing was restored")
+    with service_files.staged(deployment.log_folder) as folder:
+        place = deployment.build, folder, deployment.node, first_members, deployment.cluster
+        if not backup:
+            node_files.make_log(*place)
+            return {}
+        say(f"restore  {backup}")
+        limits = node_files.restore_log(*place, backup, mtu, "nothing was restored")
     if limits:
         say(f"limits   /limits/message_bytes_max is {limits['message_bytes_max']}, "
             "for the backup's largest entry")
@@ -379,10 +381,13 @@ def leave(deployment: Deployment, is_forced: bool) -> int:
     status = members.call(deployment, "raft.status")
     if status["voters"] + status["learners"] == [node]:
         raise Failed("this is the last node, and has the only copy of the cluster's data",
-                     f"{DEPLOY} destroy{deployment.option}    deletes that")
+                     f"save it with ringroad cluster backup FILE, then {DEPLOY} destroy --force"
+                     + deployment.option)
     if was_member := status["leader_id"] or node in status["voters"] + status["learners"]:
         status = _remove_member(deployment, status)
-    keeps_key = not is_forced and authority.may_be_last(deployment)
+    elif not is_forced:
+        last_copy.check(deployment)
+    keeps_key = authority.may_be_last(deployment)
     members.revoke_self(deployment)
     ending.end_all(deployment)
     if keeps_key:

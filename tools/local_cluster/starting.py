@@ -109,7 +109,8 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
         return
     consensus = _make_log(deployment, log, node) if node in voters else {}
     security: dict[str, object] = {"enabled": False} if deployment.plain else {
-        "directory": f"{deployment.directory}/tls/node-{node}"}
+        "directory": f"{deployment.directory}/tls/node-{node}",
+        "issuer": f"{deployment.directory}/tls/ca"}  # so each renews its own, even when expired
     port = node_files.fabric_end(deployment.sockets, node)
     memory: node_files.Json = {"mode": memory_mode}
     if deployment.cluster_size > SMALL:

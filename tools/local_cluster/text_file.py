@@ -4,6 +4,7 @@ import os
 import select
 import stat
 
+from local_cluster import service_files
 from local_cluster.waiting import Failed
 
 BYTES_MAX = 1 << 20
@@ -27,7 +28,8 @@ def read_text(path: str) -> str:
 
 def _read(path: str) -> bytes:
     with open(os.dup(0) if path == "-" else path, "rb",
-              opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
+              opener=lambda name, flags: service_files.open_file(
+                  name, flags | os.O_NONBLOCK)) as file:
         is_silent = stat.S_ISFIFO(os.fstat(file.fileno()).st_mode) and not select.select(
             [file], [], [], PIPE_WAIT_SECONDS)[0]
         os.set_blocking(file.fileno(), True)

@@ -22,7 +22,7 @@ import typing
 from local_cluster import places
 from local_cluster.console import warn
 from local_cluster.node_files import Json
-from local_cluster.place import ON_HOST
+from local_cluster.place import DEPLOY, ON_HOST
 from local_cluster.waiting import Failed
 
 # What restarts a node's processes. OLD_UNITS run as root, until migration.py replaces them.
@@ -128,9 +128,18 @@ def outside(config: Json) -> list[str]:
     return [path for path in _absolute(*paths, *sockets) if not places.is_of_system_user(path)]
 
 
-def _has_low_port(section: Json) -> bool:
-    port = section.get("listen", "").rpartition(":")[2]
-    return port.isdecimal() and 0 < int(port) < 1024
+def low_port_lines(node: int, config: Json, is_chosen: bool) -> list[str]:
+    """The gateway may bind a port below 1024 only if root has chosen one, now or earlier."""
+    listen = config.get("gateway", {}).get("listen", "")
+    port = listen.rpartition(":")[2]
+    if not (port.isdecimal() and 0 < int(port) < 1024):
+        return []
+    drop_in = pathlib.Path(f"/{SYSTEM_UNITS}/ringroad-gateway@{node}.service.d/deploy.conf")
+    if is_chosen or (drop_in.exists() and LOW_PORTS[0] in drop_in.read_text().splitlines()):
+        return LOW_PORTS
+    warn(f"the gateway may not bind port {port}, which only the configuration names",
+         f"sudo {DEPLOY} restart --gateway-listen {shlex.quote(_one_line(listen))}")
+    return []
 
 
 def granted(path: str) -> str:
@@ -151,13 +160,6 @@ def check_directory(path: str) -> None:
     if places.is_of_system_user(os.path.normpath(path)):
         raise Failed(f"{path}: the user {places.SYSTEM_USER} can write there, and root has to "
                      "trust the files in a node's directory", "choose another directory", code=2)
-
-
-def check_links(directory: str, node: int) -> None:
-    """Call it before root reads or writes the node's files."""
-    done = _run("sh", ON_HOST, "check-links", directory, str(node))
-    if done.returncode != 0:
-        raise Failed(done.stderr.strip())
 
 
 def warn_of_foreign(said: str, where: str = "") -> None:
@@ -196,8 +198,6 @@ def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *
             lines.append(bind_read_only(tree))
         lines += more.get(kind, [])
         lines += HIDDEN_HOMES * any(line.startswith("Bind") for line in lines)
-        if kind == "gateway" and _has_low_port(config.get("gateway", {})):
-            lines += LOW_PORTS
         if lines:
             files[f"own/{unit}.d/deploy.conf"] = "\n".join(["[Service]", *lines, ""])
         if kind == "dataplane" and any(one.get("kind") == "nic" for one in config.get("ports", [])):

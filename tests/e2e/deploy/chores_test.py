@@ -52,7 +52,7 @@ def run_advice(machine, inviter):
 def test_a_restored_cluster_replaces_a_wiped_machine(scene):
     _, a, b, c = first_and_others(scene, 3)
     a.run("ringroad registry put kept yes; ringroad queue submit jobs first; "
-          "ringroad cluster backup backup; ringroad-deploy destroy")
+          "ringroad cluster backup backup; ringroad-deploy destroy --force")
     a.run("head -c 100 backup >cut; ringroad-deploy init --restore cut", 1)
     assert not a.processes()
     (restore,) = blocks_of("## Restore into new machines")
@@ -71,6 +71,32 @@ def test_a_restored_cluster_replaces_a_wiped_machine(scene):
     c.eventually("ringroad cluster status")
 
 
+def test_the_last_copy_of_the_data_is_deleted_only_on_request(scene):
+    _, a, b, c = first_and_others(scene, 3, "--name quickstart")
+
+    def refused(machine, reason):
+        said = machine.run("ringroad-deploy destroy --patience 2 --directory $DIR", 1).text()
+        assert reason in said and "cluster backup" in said, said
+        machine.run("test -s $DIR/consensus/node-*/identity")
+        return printed_fix(said)
+
+    refused(a, "the only member")
+    said = a.run(f"python3 -B {harness.TREE}/tools/quickstart.py --no-setup", 1).text()
+    assert "has a node" in said and "destroy" not in said, said
+    for machine in (b, c):
+        machine.join(a.invite())
+    c.eventually("ringroad cluster status")
+    c.run("ringroad-deploy destroy")
+    b.run("ringroad-deploy stop")
+    refused(a, "no majority")
+    b.run(b.advised + refused(b, "does not run") + "; test ! -e $DIR")
+    at_terminal = "echo {} | script -qec 'ringroad-deploy destroy --patience 2' /dev/null"
+    assert "[y/N]" in a.run(at_terminal.format(""), 1).text()
+    a.run("mv $DIR/deployment marker")
+    refused(a, "files are gone")
+    a.run(f"mv marker $DIR/deployment; {at_terminal.format('y')}; test ! -e $DIR")
+
+
 def test_a_cluster_that_was_off_for_months_returns_without_a_quorum(scene):
     a, b = with_clocks(scene, 2, "--single-authority")
     a.run("ringroad cluster promote 2 --timeout 60")
@@ -78,7 +104,8 @@ def test_a_cluster_that_was_off_for_months_returns_without_a_quorum(scene):
     assert run_advice(b, a).out[-1].startswith("cluster ")
     assert b.run("ringroad registry get kept --timeout 60").out == ["yes"]
     b.eventually("ringroad cluster status")
-    a.run("ringroad-deploy stop; ringroad-deploy destroy; test -s home/.local/state/*/*/ca/ca.key")
+    a.run("ringroad-deploy stop; ringroad-deploy destroy --force; "
+          "test -s home/.local/state/*/*/ca/ca.key")
     assert b.await_problem("no running node can renew")["name"] == "no_issuer"
 
 

@@ -7,6 +7,7 @@ import os
 import re
 import signal
 import socket
+import struct
 import subprocess
 import sys
 
@@ -131,7 +132,7 @@ def messages_flow_after_the_fabric_was_killed_and_started(deployment):
     assert_messages_arrive(deployment.scene, deployment)
 
 
-def the_whole_cluster_stops_and_starts_with_its_keys(deployment):
+def the_whole_cluster_returns_after_months_with_its_keys(deployment):
     def registry(*words):
         scene = deployment.scene
         return scene.run(scene.program(harness.programs.CLI), "registry", *words, "--node", 1)
@@ -139,6 +140,11 @@ def the_whole_cluster_stops_and_starts_with_its_keys(deployment):
     before = [deployment.pid(name) for name in NAMES]
     deployment.succeed("stop", "all")
     assert not any(map(alive, before))
+    deployment.scene.environment.update(
+        TEST_CLOCK=deployment.scene.path("clock"),
+        LD_PRELOAD=os.path.abspath(deployment.scene.program("tests/e2e/field/libwall_clock.so")))
+    with open(deployment.scene.path("clock"), "wb") as clock:
+        clock.write(struct.pack("q", 100 * 86_400))  # all certificates have expired
     deployment.succeed("start", "all")
     assert all(alive(deployment.pid(name)) for name in NAMES)
     wait(lambda: registry("get", "kept").out == ["yes"], 60, "the key")
@@ -150,7 +156,7 @@ def test_a_deployment_is_damaged_and_repaired(scene):
         work_is_spread_over_the_zones(deployment)
         killed_processes_are_told_and_started_again(deployment)
         one_process_of_a_node_is_ended_alone(deployment)
-        the_whole_cluster_stops_and_starts_with_its_keys(deployment)
+        the_whole_cluster_returns_after_months_with_its_keys(deployment)
         messages_flow_after_the_fabric_was_killed_and_started(deployment)
         deployment.succeed("destroy")
         deployment.assert_nothing_left()

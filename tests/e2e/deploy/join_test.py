@@ -66,7 +66,7 @@ def test_the_manual_replaces_a_lost_single_authority(scene):
     for machine in (b, c):
         machine.join(a.invite())
     assert "run this on the machine of node 1" in b.run("ringroad-deploy invite", 1).text()
-    a.run("ringroad-deploy destroy --force; test -z \"$(find . -name '*.key')\"")
+    assert "keep " in a.run("ringroad-deploy destroy --force").text()
     b.await_problem("no running node can renew")
     assert "does not have the cluster's authority" in b.run("ringroad-deploy invite", 1).text()
 
@@ -153,7 +153,8 @@ def test_a_killed_join_continues(scene):
     c.join(a.invite(), "--patience 60")  # the others first have to give up node 3 at this address
     assert c.members() == ([1, 2, 4], []) and c.run("ringroad registry get kept").out == ["yes"]
     for machine in (a, b, c):  # only the last one keeps its key
-        assert ("keep " in machine.run("ringroad-deploy destroy").text()) == (machine is c)
+        said = machine.run("ringroad-deploy destroy --force").text()
+        assert ("keep " in said) == (machine is c), said
 
 
 def test_a_revoked_machine_has_no_access_and_its_id_serves_again(scene):
@@ -188,7 +189,7 @@ def test_a_revoked_machine_has_no_access_and_its_id_serves_again(scene):
     said = e.run("ringroad-deploy leave --patience 60").text()
     assert "revoke " in said and "not revoked" not in said and "still accept" not in said, said
     assert "was revoked" in e.run(read, 7).text()
-    d.run("ringroad-deploy destroy")
+    d.run("ringroad-deploy destroy --force")
     a.eventually("ringroad cluster status")
 
 
@@ -261,7 +262,7 @@ def test_a_restored_cluster_is_sized_for_the_largest_entry(scene):
         edit(a, 1, lambda config: config["limits"].update(
             message_bytes_max=2 << 20, window_bytes=2 << 20, held_frames=16384))
         a.run(f"ringroad-deploy restart; head -c {size} /dev/zero >big; ringroad {write}")
-        a.run("rm -f backup; ringroad cluster backup backup; ringroad-deploy destroy")
+        a.run("rm -f backup; ringroad cluster backup backup; ringroad-deploy destroy --force")
         a.run("ringroad-deploy init --restore backup")
         assert a.run(f"ringroad {read} | tr -d '\\n' | wc -c").out[-1] == str(size)
         a.run("rm backup; ringroad cluster backup backup")
@@ -308,7 +309,7 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
         assert "not revoked" not in said and "keep " not in said, said
     assert d.run("ringroad queue take kept -c 1").out == ["first"]
     assert "last node" in d.run("ringroad-deploy leave", 1).text()
-    d.run("ringroad-deploy destroy; test ! -e $DIR")
+    d.run("ringroad-deploy destroy --force; test ! -e $DIR")
     assert not d.processes()
 
 

@@ -1,7 +1,3 @@
-test('deploy', find_program('deploy_test.py'),
-  args: ['--build', meson.project_build_root()],
-  depends: [dataplane_exe, gen_exe, fabric_exe, vhost_fabric_exe, control_exe, log_tool_exe],
-  suite: 'e2e', protocol: 'tap', timeout: 600)
 steady = executable('steady', 'steady.c', c_args: ['-D_GNU_SOURCE'], dependencies: client_dep)
 test('rolling', find_program('rolling_test.py'),
   args: ['--build', meson.project_build_root()],
@@ -20,7 +16,7 @@ test('hosts', find_program('hosts_test.py'),
   depends: [dataplane_exe, fabric_exe, control_exe, log_tool_exe, ringroad_exe],
   suite: 'e2e', protocol: 'tap', timeout: 1200)
 test('units', find_program('units_test.py'),
-  args: ['--build', meson.project_build_root()],
+  args: ['--build', meson.project_build_root()], depends: log_tool_exe,
   suite: 'e2e', protocol: 'tap', timeout: 240)
 test('quickstart', find_program('quickstart_test.py'),
   args: ['--build', meson.project_build_root()],

@@ -28,7 +28,8 @@ case $* in *MainPID*) echo 0 ;; esac
 """
 OPEN = """\
 import sys
-from local_cluster import installing, waiting
+from local_cluster import (authority, installing, migration, service_files, single_node, text_file,
+                           waiting)
 from local_cluster.deployment import Deployment
 node = Deployment({directory!r}, {sockets!r}, build="/build", fabric="none", node=1,
                   manager={manager!r}, data={data!r}, cluster_size=1)
@@ -118,22 +119,69 @@ def test_the_configuration_writes_no_line_and_no_name_of_a_unit(scene):
 
 def test_root_follows_no_link_of_the_nodes_user(scene):
     system = System(scene)
-    kept = system.write("other/ca/ca.key")
-    link = system.root / "etc/ringroad/tls"
-    link.rmdir()
-    link.symlink_to(system.root / "other")
-    os.lchown(link, SERVICE, SERVICE)
-    for line in ("installing.remove_system_files(node)",
-                 "node.write(node.marker); node.open_locked()"):
-        assert "root has not made" in system.python(line, code=1)
-    system.run("sh", ON_HOST, "claim", system.root / "host", 1, "system", code=1)
-    assert kept.exists() and os.listdir(system.root / "other") == ["ca"]
-    system.write("other/deployment")
+    for name in ("ca/ca.key", "node-1/node.key", "node-1.json", "deployment"):
+        system.write(f"other/{name}", "{}")
+    before = sorted(system.root.glob("other/**/*"))
+    (system.root / "etc/ringroad/tls").rmdir()
+    (system.root / "node/tls/node").mkdir(parents=True)
     (system.root / "run/ringroad").mkdir()
-    link.rename(system.root / "run/ringroad/deployment")
+    os.chown(system.root / "run/ringroad", SERVICE, SERVICE)
+    for name, target in (("etc/ringroad/tls", "other"), ("run/ringroad/deployment", "other"),
+                         ("etc/ringroad/node-1.json", "other/node-1.json")):
+        (system.root / name).symlink_to(system.root / target)
+        os.lchown(system.root / name, SERVICE, SERVICE)
+    for line in ("authority.expect_key(node)", "authority.keep(node)",
+                 "text_file.read_text(node.config_of(1))",
+                 "migration._copy(node.directory, node.tls_folder)",
+                 "service_files.move(node.directory + '/tls/node', node.tls_folder)",
+                 "service_files.borrowed(node.tls_folder, node.directory).__enter__()",
+                 "installing.remove_system_files(node)"):
+        assert "root has not made" in system.python(line, code=1), line
+    assert sorted(system.root.glob("other/**/*")) == before
+    os.lchown(system.root / "run/ringroad/deployment", 0, 0)  # the user can rename one of root's
     assert "other" not in system.python("print(Deployment.at(None).directory)")
     assert "can write there" in system.python("installing.choose_place(node, True)", code=1,
                                               directory="/var/lib/ringroad/node")
+
+
+def test_a_link_that_appears_while_root_works_leads_it_nowhere(scene):
+    system = System(scene)
+    system.write("other/node-1/node.pem", "kept")
+    system.write("etc/ringroad/tls/node-1/node.pem", "old")
+    system.python(f"""import os, pathlib
+    with service_files.borrowed(node.tls_folder, node.directory) as folder:
+        pathlib.Path(folder, "node.pem").write_text("renewed")
+    with service_files.staged(node.tls_folder + "/ca.pem") as draft:
+        os.rename("/etc/ringroad/tls", "/etc/ringroad/aside")
+        os.symlink("{system.root}/other", "/etc/ringroad/tls")
+        pathlib.Path(draft).write_text("new")""")
+    for folder, files in (("other", {"node.pem": "kept"}),
+                          ("etc/ringroad/aside", {"node.pem": "renewed", "ca.pem": "new"})):
+        assert {path.name: path.read_text()
+                for path in (system.root / folder / "node-1").iterdir()} == files
+
+
+def test_roots_node_gets_its_keys_and_its_log_from_another_file_system(scene):
+    system = System(scene)
+    system.write("node/tls/node/node.key", "key").chmod(0o600)
+    system.python(f"node.node, node.build = 0, {os.path.abspath(scene.build)!r}; "
+                  "single_node._take_id(node, 1); node.data = ''; "
+                  "single_node._make_log(node, [1], '', 1500)")
+    key = system.root / "etc/ringroad/tls/node-1/node.key"
+    assert key.read_text() == "key" and key.stat().st_mode & 0o777 == 0o600
+    assert not os.listdir(system.root / "node/tls")
+    assert [path.parent.name for path in system.root.glob("lib/ringroad/*/identity")] == ["node-1"]
+
+
+def test_a_purge_keeps_a_nodes_data_and_its_issuing_key(scene):
+    system = System(scene)
+    purge = "sh", f"{harness.TREE}/tools/packaging/debian/ringroad.postrm", "purge"
+    for name in ("lib/ringroad/node-1/identity", "etc/ringroad/tls/ca/ca.key"):
+        path = system.write(name)
+        assert "kept" in system.run(*purge)
+        path.unlink()
+    system.run(*purge)
+    assert not list(system.root.glob("*/ringroad"))
 
 
 def test_a_migration_refuses_paths_that_the_new_user_will_not_get(scene):
@@ -142,18 +190,20 @@ def test_a_migration_refuses_paths_that_the_new_user_will_not_get(scene):
     config = {"control": {}, "host": {}, "consensus": {"directory": "/srv/log"},
               "security": {"tls": {"directory": "/etc/shared"}}}
     said = system.python(
-        "from local_cluster import migration, single_node; node.write(node.marker); "
+        "node.write(node.marker); "
         f"single_node.read_config = lambda _: {config}; migration.migrate(node, {{}})",
         manager="old-units", code=1)
     assert "/etc/shared: the configuration names it" in said, said
 
 
-def test_only_a_gateway_with_a_low_port_may_bind_one(scene):
+def test_only_a_gateway_with_a_low_port_of_roots_choice_may_bind_one(scene):
     system = System(scene)
-    for port in (443, 4222):
-        system.install({"gateway": {"listen": f"0.0.0.0:{port}"}})
+    for port, is_chosen, may_bind in ((443, False, False), (443, True, True), (443, False, True),
+                                      (4222, True, False)):
+        system.write("etc/ringroad/node-1.json", json.dumps({"gateway": {"listen": f":{port}"}}))
+        system.python(f"node.is_gateway_chosen = {is_chosen}; installing.prepare(node)")
         for key in ("CapabilityBoundingSet", "AmbientCapabilities"):
-            assert (f"\n{key}=CAP_NET_BIND_SERVICE" in system.drop_in("gateway")) == (port == 443)
+            assert (f"\n{key}=CAP_NET_BIND_SERVICE" in system.drop_in("gateway")) == may_bind
         assert "CAP_" not in system.drop_in("control")
 
 

@@ -120,9 +120,7 @@ def test_the_wall_clock_jumps_by_an_hour_in_both_directions(scene):
             return process
 
         # Within the hour by which the clock jumps, node 1 has to renew its certificate.
-        tls = deployment.edit(1, lambda held: dict(held, security={"tls": dict(
-            held["security"]["tls"], issuer=deployment.path("tls/ca"))}))["security"]["tls"]
-        folder = tls["directory"]
+        folder = deployment.path("tls/node-1")
         made = scene.run(scene.program("tests/e2e/sealed/aged_certificate"), "--ca",
                          deployment.path("tls/ca"), "--seconds-old", HOUR, "--seconds-left",
                          HOUR + HOUR // 2, "spiffe://ringroad/node/1", folder)  # fmt: skip

@@ -50,7 +50,7 @@ def check_three_machines(scene: harness.Scene) -> None:
     first = scene.processes.index(system)
     root = ["nsenter", f"--target={system.process.pid}", "--mount", "--root", "--wd"]
     for machine in machines.follow_the_readme(machines.Network(scene, root)):
-        machine.run("ringroad-deploy destroy")
+        machine.run("ringroad-deploy destroy --force")
     for program in scene.processes[first:]:
         program.end()
 

@@ -34,7 +34,7 @@ ringroad-deploy destroy
 ringroad init --address 192.0.2.1
 ringroad registry put greeting hello
 ringroad invite
-ringroad-deploy destroy
+ringroad-deploy destroy --force
 for program in "$top"/bin/*; do "$program" --help >/dev/null; done
 """
 # $1 is the root folder, $2 a script for the user nobody. Its network has no way out.

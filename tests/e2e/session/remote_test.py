@@ -145,8 +145,6 @@ def test_strangers_learn_what_is_wrong_and_nothing_else(scene):
 
 def test_a_new_machine_joins_by_a_token_that_is_good_once(scene):
     with Session(scene) as session:
-        tls = lambda held: dict(held["security"]["tls"], issuer=session.path("tls/ca"))
-        session.edit(1, lambda held: dict(held, security=dict(held["security"], tls=tls(held))))
         address = listen(session)
         eve = identity(session, "operator", "eve")
         session.cli("cert", "revoke", f"{eve}/eve.pem", "--ca", session.path("tls/ca"))

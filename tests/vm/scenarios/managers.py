@@ -71,7 +71,7 @@ def both_return_after_a_reboot(guest):
     wait(lambda: read_key(guest, "tester") == "mine", "the user's node", 300)
     guest.run("test -s /var/tmp/ringroad-$(id -u)/deployment/deployment", user="tester")
     wait(lambda: guest.succeeds("ringroad-deploy status", user="tester"), "its gateway")
-    guest.run(f"{DEPLOY} destroy; test -z \"$(find .config .local -type f -o -type l)\"",
+    guest.run(f"{DEPLOY} destroy --force; test -z \"$(find .config .local -type f -o -type l)\"",
               user="tester")
 
 

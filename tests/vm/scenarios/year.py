@@ -122,7 +122,8 @@ def gateway_ends(client, gateway):
 
 
 def make_client(guest):
-    guest.run("ringroad cert create --client anna --days 900 /etc/ringroad/tls\n"
+    guest.run("runuser -u ringroad -- ringroad cert create --client anna --days 900 "
+              "/etc/ringroad/tls\n"
               "rm -rf client; mv /etc/ringroad/tls/client-anna client")
 
 
