@@ -5,6 +5,7 @@ Every such node is a member of consensus.
 from __future__ import annotations
 
 import contextlib
+import os
 import threading
 import time
 import typing
@@ -203,6 +204,21 @@ def issuers(deployment: Deployment) -> set[int]:
     # The link to a node that has just stopped is still up for a moment.
     return running_nodes(deployment) & {one["node_id"] for one in found
                                         if one["can_issue"] and one["gossip"] != "left"}
+
+
+def await_voters(deployment: Deployment) -> None:
+    """Gives the leader time to promote learners, and this node time to get a voter's issuing key.
+    cluster status reports it if they do not."""
+    def are_settled() -> bool:
+        status = call(deployment, "raft.status")
+        needs_key = (deployment.node in status["voters"]
+                     and os.path.isdir(deployment.authority_folder))
+        return status.get("voters_settled") is not False and (
+            not needs_key or deployment.node in issuers(deployment))
+
+    with contextlib.suppress(TimedOut):
+        until(are_settled, deployment.patience, "the voters",
+              report=lambda _: say("         waiting for the voters and their issuing keys"))
 
 
 def revoke_self(deployment: Deployment) -> None:
