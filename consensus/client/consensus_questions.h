@@ -21,6 +21,8 @@ inline RegistryQuestion question_of(const host::LogRequest& request) {
 inline RegistryQuestion question_for_evidence(const std::uint16_t& node) {
   return {.verb = host::RegistryVerb::kEvidence, .body = std::as_bytes(std::span(&node, 1))};
 }
+// Answered by the text of a founding file that lists the current voters. Empty: it is too long.
+inline RegistryQuestion question_for_founding() { return {.verb = host::RegistryVerb::kEvidence}; }
 
 inline std::optional<host::ConsensusReport> read_report(machine::Bytes body) {
   if (body.size() < sizeof(host::ConsensusReport)) return std::nullopt;

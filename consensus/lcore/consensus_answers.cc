@@ -200,6 +200,21 @@ void ConsensusLcore::show_evidence(const ProgramRequest& request) {
     return answer_plainly(request,
                           is_of_mode ? RegistryOutcome::kStopped : RegistryOutcome::kOtherMode);
   }
+  const auto answer_with = [&](std::span<const std::byte> body) {
+    const auto reply =
+        reply_header(request.header.token, request.header.verb, RegistryOutcome::kDone);
+    const std::span<std::byte> out = begin_answer(request.from, sizeof reply + body.size());
+    if (out.empty()) return;
+    std::memcpy(out.data(), &reply, sizeof reply);
+    std::ranges::copy(body, out.begin() + sizeof reply);
+    finish_answer(request.from, sizeof reply + body.size());
+  };
+  if (request.body.empty()) {                // question_for_founding()
+    constexpr std::size_t kBytesMax = 4000;  // fits the least message, and has room for 27 voters
+    const std::string text = byzantine_->current_founding();
+    return answer_with(
+        std::as_bytes(std::span(text)).first(text.size() <= kBytesMax ? text.size() : 0));
+  }
   NodeId node;
   if (request.body.size() != sizeof node.value) {
     return answer_plainly(request, RegistryOutcome::kMalformed);
@@ -207,13 +222,7 @@ void ConsensusLcore::show_evidence(const ProgramRequest& request) {
   std::memcpy(&node.value, request.body.data(), sizeof node.value);
   const std::optional<host::EvidenceRow> row = byzantine_->evidence(node);
   if (!row) return answer_plainly(request, RegistryOutcome::kDone);
-  const auto reply =
-      reply_header(request.header.token, request.header.verb, RegistryOutcome::kDone);
-  const std::span<std::byte> out = begin_answer(request.from, sizeof reply + sizeof *row);
-  if (out.empty()) return;
-  std::memcpy(out.data(), &reply, sizeof reply);
-  std::memcpy(out.data() + sizeof reply, &*row, sizeof *row);
-  finish_answer(request.from, sizeof reply + sizeof *row);
+  answer_with(std::as_bytes(std::span(&*row, 1)));
 }
 
 void ConsensusLcore::show_log(const ProgramRequest& request) {

@@ -57,7 +57,7 @@ ByzantineReplica::ByzantineReplica(const ReplicaConfig& config, const Parts& par
     : Replica(config, channel, outbox, requests, now),
       signer_(parts.signer),
       checker_(parts.checker),
-      checkpoint_bytes_(parts.founding.checkpoint_bytes),
+      founding_(parts.founding),
       committed_at_(now) {}
 
 // Records that the disk has lost are fetched again. But they may have had votes: so the node casts
@@ -368,6 +368,12 @@ void ByzantineReplica::fill_in(host::ConsensusReport& report) const {
     report.members[i].match = epoch_of(applied) == counted.epoch ? number_of(applied) : 0;
     report.members[i].is_active = heard.contains(id) ? 1 : 0;
   }
+}
+
+std::string ByzantineReplica::current_founding() const {
+  byzantine::Founding current = founding_;
+  current.members = core_->members();
+  return text_of(current);
 }
 
 std::optional<host::EvidenceRow> ByzantineReplica::evidence(NodeId id) const {

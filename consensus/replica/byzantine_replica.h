@@ -55,6 +55,8 @@ class ByzantineReplica final : public Replica {
 
   const byzantine::Simplex& core() const { return *core_; }
   std::optional<host::EvidenceRow> evidence(NodeId id) const;
+  // The founding file for a node that joins now: it lists the current voters.
+  std::string current_founding() const;
 
  private:
   using Item = byzantine::Item;
@@ -151,7 +153,7 @@ class ByzantineReplica final : public Replica {
 
   byzantine::Signer& signer_;
   Checker& checker_;
-  const std::uint64_t checkpoint_bytes_;
+  const byzantine::Founding founding_;
   std::unique_ptr<byzantine::Simplex> core_;
   std::uint64_t run_ = 0;  // of the core, at the last Ready
   Nanos read_round_trips_at_;

@@ -80,8 +80,8 @@ void ByzantineReplica::on_block_applied(const byzantine::Block& block) {
   const machine::State& state = machine_->state();
   const std::uint64_t state_bytes =
       state.registry.keys().bytes() + state.registry.history().bytes() + state.log.bytes();
-  const std::uint64_t due_bytes =
-      std::max(checkpoint_bytes_, std::min(kStatesBetween * state_bytes, kBytesBetweenMax));
+  const std::uint64_t due_bytes = std::max(
+      founding_.checkpoint_bytes, std::min(kStatesBetween * state_bytes, kBytesBetweenMax));
   if (bytes_since_checkpoint_ < due_bytes && !block.header.ends_epoch()) return;
   bytes_since_checkpoint_ = 0;
   is_checkpoint_due_ = true;

@@ -137,18 +137,24 @@ RpcError needs_others(const ConsensusReport& report, const MembershipRequest& re
         absl::StrCat(text, ", which is enough; next: ringroad consensus status"));
   }
   const std::uint64_t missing = report.byzantine.liars_max + 1 - count;
-  return RpcError::conflict(absl::StrCat(text, "; ", missing,
-                                         missing == 1 ? " more voter" : " more voters",
-                                         " must ask for the same within 10 minutes",
-                                         next_command(report, request, report.voters & ~wishers)));
+  RpcError error = RpcError::conflict(
+      absl::StrCat(text, "; ", missing, missing == 1 ? " more voter" : " more voters",
+                   " must ask for the same within 10 minutes",
+                   next_command(report, request, report.voters & ~wishers)));
+  error.details = {{"reason", "needs_others"},
+                   {"missing", missing},
+                   {"voters", ids_of(report.voters & ~wishers)}};
+  return error;
 }
 
 RpcError lacks_key(const ConsensusReport& report, std::uint16_t node) {
   if (has_node(report.byzantine.with_outdated_founding, NodeId{node})) {
-    return RpcError::conflict(absl::StrCat(
+    RpcError error = RpcError::conflict(absl::StrCat(
         "nothing is changed: node ", node, " has an outdated founding file, so liars could give ",
         "it a false state; fix: make its directory again, from a founding whose voter lines name ",
         describe_nodes(report.voters), "; next: ringroad consensus status"));
+    error.details = {{"reason", "outdated_founding"}};
+    return error;
   }
   if (has_key(report, NodeId{node})) {
     return RpcError::conflict(absl::StrCat(

@@ -28,6 +28,31 @@ constexpr std::int64_t kClockOffsetSecondsMax = 120;
 constexpr int kStrangerSeconds = 4;  // a client without a certificate is served for five
 // By then the other voters know of the id from their lists.
 constexpr int kIdClaimSeconds = 120;
+constexpr int kByzantineVotersMax = 7;  // more would make consensus slower
+
+bool is_in_byzantine_mode(const MethodParts& parts) {
+  return parts.state.config().consensus.mode == ConsensusMode::kByzantine;
+}
+
+// ringroad join chooses its advice by the reason.
+RpcError with_reason(RpcError error, const char* reason) {
+  error.details = {{"reason", reason}};
+  return error;
+}
+
+RpcError error_of_joining(const absl::Status& status) {
+  const std::string text(status.message());
+  if (absl::IsUnauthenticated(status)) return with_reason(RpcError::denied(text), "node_is_void");
+  if (absl::IsAlreadyExists(status)) return with_reason(RpcError::denied(text), "id_in_use");
+  return RpcError::of(status);
+}
+
+// An error of consensus must not look like a refusal of the token, or an unreachable inviter.
+RpcError as_failure(const RpcError& error) {
+  RpcError failure = RpcError::failed(error.message);
+  failure.details = error.details;
+  return failure;
+}
 
 std::uint64_t members_of(const MethodParts& parts) {
   return parts.state.is_live() ? parts.state.report().consensus.members : 0;
@@ -38,15 +63,22 @@ bool has_link(const MethodParts& parts, NodeId node) {
   return link != nullptr && link->state == LinkState::kUp;
 }
 
-Issuer issuer_of(const MethodParts& parts) {
+// A node that is only listed in /cluster_nodes does not use its id yet: a machine may ask for it.
+Issuer issuer_of(const MethodParts& parts, NodeId wanted = kNoNode) {
   const NodeConfig& config = parts.state.config();
   std::uint64_t taken = node_bit(config.local_node.node_id) | members_of(parts);
-  for (const PeerConfig& peer : config.cluster_nodes) taken |= node_bit(peer.node_id);
+  for (const PeerConfig& peer : config.cluster_nodes) {
+    if (peer.node_id != wanted || has_link(parts, wanted)) taken |= node_bit(peer.node_id);
+  }
   return {.directory = config.security.tls_issuer,
           .cluster = config.cluster_name,
           .own = config.security.tls_directory,
-          .taken = taken};
+          .taken = taken,
+          .wanted = wanted,
+          .reuses_ids = !is_in_byzantine_mode(parts)};
 }
+
+NodeId wanted_in(const Json& params) { return NodeId{params.value("node_id", kNoNode.value)}; }
 
 RpcResult invite(MethodParts& parts, const Json& params) {
   const std::string listen = parts.process().remote_listen;
@@ -65,36 +97,34 @@ RpcResult invite(MethodParts& parts, const Json& params) {
                                         NodeId{params.at("node_id").get<std::uint16_t>()},
                                         monotonic_now());
   if (!invitation.ok()) return RpcError::of(invitation.status());
-  return Json{{"schema_version", 1},
-              {"secret", invitation->secret},
-              {"id", invitation->id},
-              {"authority_sha256", invitation->authority},
-              {"listen", listen},
-              {"valid_seconds", kInvitationLasts.count / 1'000'000'000}};
+  return Json{{"schema_version", 1},  {"secret", invitation->secret},
+              {"id", invitation->id}, {"authority_sha256", invitation->authority},
+              {"listen", listen},     {"valid_seconds", kInvitationLasts.count / 1'000'000'000}};
 }
 
-// Why no member can join now. Empty: one can.
-std::string refusal_of_member(const MethodParts& parts, const Json& params) {
+// Why no member can join now. Nothing: one can.
+std::optional<RpcError> refusal_of_member(const MethodParts& parts, const Json& params) {
   const auto its_seconds = params.at("clock_seconds").get<std::int64_t>();
   const std::int64_t offset = its_seconds - wall_clock_now().count / seconds(1).count;
   if (std::abs(offset) > kClockOffsetSecondsMax) {
-    return absl::StrCat("this machine's clock is ", std::abs(offset), " s ",
-                        offset > 0 ? "ahead of" : "behind", " that of the inviting node, and ",
-                        kClockOffsetSecondsMax,
-                        " s are allowed; fix: set both clocks, as by timedatectl set-ntp true");
+    return RpcError::failed(absl::StrCat(
+        "this machine's clock is ", std::abs(offset), " s ", offset > 0 ? "ahead of" : "behind",
+        " that of the inviting node, and ", kClockOffsetSecondsMax,
+        " s are allowed; fix: set both clocks, as by timedatectl set-ntp true"));
   }
-  if (params.contains("certificate")) return "";  // the quorum may be waiting for this member
+  if (params.contains("certificate")) return std::nullopt;  // the quorum may be waiting for it
   if (members_of(parts) == 0 || parts.state.report().consensus.leader == kNoNode) {
-    return "the cluster has no leader; fix: start its nodes, as ringroad cluster status says "
-           "there";
+    return RpcError::failed(
+        "the cluster has no leader; fix: start its nodes, as ringroad cluster status says there");
   }
   const std::size_t nodes_max = parts.configuration.running().peers_planned() + 1;
   if (static_cast<std::size_t>(std::popcount(members_of(parts))) < nodes_max ||
       params.contains("replaces"))
-    return "";
-  return absl::StrCat(
-      "the cluster has its limit of ", nodes_max,
-      " nodes; fix: raise /limits/nodes_max on each node, up to 64, and restart it");
+    return std::nullopt;
+  const std::string text =
+      absl::StrCat("the cluster has its limit of ", nodes_max,
+                   " nodes; fix: raise /limits/nodes_max on each node, up to 64, and restart it");
+  return with_reason(RpcError::failed(text), "cluster_full");
 }
 
 // Defaults are left out: in the new node's file they would outlast a release that changes them.
@@ -127,13 +157,13 @@ Json cluster_json(const MethodParts& parts, const Joining::Joined& joined) {
           {"mtu", config.ports[0].mtu},
           {"voters_issue", !joined.issuers.empty()},
           {"nodes_max", parts.configuration.running().peers_planned() + 1},
+          {"mode", is_in_byzantine_mode(parts) ? "byzantine" : "raft"},
+          {"shared_keys", shared_setting_pointers()},
           {"settings", settings_to_copy(parts.configuration.running())}};
 }
 
 RpcResult result_of(const MethodParts& parts, const absl::StatusOr<Joining::Joined>& joined) {
-  if (absl::IsUnauthenticated(joined.status()))
-    return RpcError::denied(std::string(joined.status().message()));
-  if (!joined.ok()) return RpcError::of(joined.status());
+  if (!joined.ok()) return error_of_joining(joined.status());
   Json result = {{"schema_version", 1},
                  {"certificate", joined->certificate},
                  {"authority", joined->authority},
@@ -149,14 +179,14 @@ RpcResult readmit(MethodParts& parts, const Json& params) {
   if (old == nullptr) return RpcError::invalid_params("/params/certificate: expected PEM");
   const auto check = [&](NodeId node) {
     if (members_of(parts) != 0 && !has_node(members_of(parts), node)) {
-      return absl::PermissionDeniedError(absl::StrCat(
+      return absl::UnauthenticatedError(absl::StrCat(
           "node ", node.value, " was removed; fix: ringroad deploy destroy, then join again"));
     }
     const Certificate shown = certificate_of(parts.state.config(), node);
     const bool is_in_use = has_link(parts, node) || node == parts.state.table().self();
     if (is_in_use && shown != nullptr &&
         EVP_PKEY_eq(X509_get0_pubkey(shown.get()), X509_get0_pubkey(old.get())) != 1) {
-      return absl::PermissionDeniedError(
+      return absl::UnauthenticatedError(
           absl::StrCat("another machine runs as node ", node.value,
                        "; fix: ringroad deploy destroy, then join again"));
     }
@@ -179,6 +209,15 @@ asio::awaitable<std::optional<RpcError>> remove_replaced(MethodParts& parts, con
     co_return RpcError::denied(absl::StrCat("this machine has replaced node ", replaced->value,
                                             " already; fix: repeat that command"));
   }
+  // Any other id is checked first, so that a refusal removes nobody.
+  const NodeId wanted = wanted_in(params);
+  const bool keeps_id = parts.joining.may_inherit(secret, node) && !is_in_byzantine_mode(parts) &&
+                        (wanted == kNoNode || wanted == node);
+  if (wanted != kNoNode && !keeps_id) {
+    const auto id =
+        parts.joining.next_id(issuer_of(parts, wanted), secret, request, monotonic_now());
+    if (!id.ok()) co_return error_of_joining(id.status());
+  }
   if (node == parts.state.table().self() || has_link(parts, node)) {
     co_return RpcError::conflict(absl::StrCat(
         "node ", node.value, " is running; fix: stop it first, or join without --replace"));
@@ -196,7 +235,8 @@ asio::awaitable<std::optional<RpcError>> remove_replaced(MethodParts& parts, con
     co_return std::nullopt;
   const absl::Status revoked = revoke_as_issuer(parts.state.config(), node).status();
   if (!revoked.ok() && !absl::IsNotFound(revoked)) co_return RpcError::of(revoked);
-  const absl::Status status = parts.joining.replace(secret, request, node, monotonic_now());
+  const absl::Status status =
+      parts.joining.replace(secret, request, node, monotonic_now(), keeps_id);
   if (!status.ok()) co_return RpcError::of(status);
   co_return std::nullopt;
 }
@@ -206,10 +246,10 @@ asio::awaitable<RpcResult> admit_member(MethodParts& parts, const Json& params) 
   const std::string secret = params.at("secret"), request = params.at("request");
   std::uint64_t refused = 0, claimed = 0;
   for (;;) {
-    Issuer issuer = issuer_of(parts);
+    Issuer issuer = issuer_of(parts, wanted_in(params));
     issuer.taken |= refused;
     const auto node = parts.joining.next_id(issuer, secret, request, monotonic_now());
-    if (!node.ok()) co_return RpcError::of(node.status());
+    if (!node.ok()) co_return error_of_joining(node.status());
     if (*node == kNoNode || has_node(claimed, *node))
       co_return result_of(parts,
                           parts.joining.join(issuer, secret, request, monotonic_now(), true));
@@ -231,8 +271,7 @@ asio::awaitable<RpcResult> join(MethodParts& parts, Json params, std::shared_ptr
                         parts.joining.join(issuer_of(parts), secret, request, monotonic_now()));
   }
   if (parts.joining.knows(secret)) {
-    const std::string refusal = refusal_of_member(parts, params);
-    if (!refusal.empty()) co_return RpcError::failed(refusal);
+    if (auto refusal = refusal_of_member(parts, params)) co_return *refusal;
   }
   if (params.contains("certificate")) co_return readmit(parts, params);
   if (params.contains("replaces")) {
@@ -240,25 +279,47 @@ asio::awaitable<RpcResult> join(MethodParts& parts, Json params, std::shared_ptr
     if (error) co_return *error;
   }
   RpcResult result = co_await admit_member(parts, params);
+  Json* const answer = std::get_if<Json>(&result);
+  if (answer == nullptr || !is_in_byzantine_mode(parts)) co_return result;
+  Json question = {{"timeout_seconds", kStrangerSeconds}};
+  RpcResult founding = co_await parts.registry.run(current_founding, std::move(question), nullptr);
+  if (const auto* error = std::get_if<RpcError>(&founding)) co_return as_failure(*error);
+  (*answer)["cluster"]["founding"] = std::get<Json>(founding);
   co_return result;
 }
 
+// Under Raft the leader promotes. In the Byzantine mode no single node may, so the inviter adds its
+// request to those of other voters.
+bool is_to_promote(const MethodParts& parts, NodeId node) {
+  const std::uint64_t voters = parts.state.report().consensus.byzantine.voters;
+  return is_in_byzantine_mode(parts) && has_node(members_of(parts) & ~voters, node) &&
+         std::popcount(voters) < kByzantineVotersMax;
+}
+
 asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_ptr<RpcClient>) {
+  const bool promotes = params.value("promote", false);
   const auto node =
       parts.joining.member_of(params.at("secret").get<std::string>(),
-                              params.at("request").get<std::string>(), monotonic_now());
+                              params.at("request").get<std::string>(), monotonic_now(), promotes);
   if (!node.ok()) co_return RpcError::of(node.status());
   parts.refresh();
-  // Adding a voter again would make it a learner.
-  if (!has_node(members_of(parts), *node)) {
-    if (members_of(parts) == 0 || !has_link(parts, *node))
-      co_return RpcError::failed("the inviting node has no link to this one");
-    Json change = {{"node_id", node->value}, {"timeout_seconds", kStrangerSeconds}};
-    RpcResult added = co_await parts.registry.run(add_learner, std::move(change), nullptr);
-    if (const auto* error = std::get_if<RpcError>(&added))
-      co_return RpcError::failed(error->message);
+  const bool is_member = has_node(members_of(parts), *node);
+  if (is_member) {
+    parts.joining.spend(*node);
+  } else if (promotes) {
+    co_return RpcError::denied(
+        absl::StrCat("this token is for node ", node->value, ", which is no member"));
+  } else if (members_of(parts) == 0 || !has_link(parts, *node)) {
+    co_return RpcError::failed("the inviting node has no link to this one");
   }
-  parts.joining.spend(*node);
+  // Adding a voter again would make it a learner.
+  if (promotes ? is_to_promote(parts, *node) : !is_member) {
+    Json change = {{"node_id", node->value}, {"timeout_seconds", kStrangerSeconds}};
+    RpcResult changed = co_await parts.registry.run(promotes ? promote_member : add_learner,
+                                                    std::move(change), nullptr);
+    if (const auto* error = std::get_if<RpcError>(&changed)) co_return as_failure(*error);
+    parts.joining.spend(*node);
+  }
   Json result = {{"schema_version", 1}, {"node_id", node->value}};
   co_return result;
 }

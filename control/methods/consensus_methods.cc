@@ -515,6 +515,18 @@ Result add_learner(RegistryCall& call, const Json& params) {
   return change(call, params, MembershipVerb::kAddLearner);
 }
 
+Result promote_member(RegistryCall& call, const Json& params) {
+  return change(call, params, MembershipVerb::kAdd);
+}
+
+Result current_founding(RegistryCall& call, const Json& /*params*/) {
+  const RegistryQuestion question = question_for_founding();
+  const RegistryReply reply = co_await call.ask(question);
+  if (!reply.ok()) co_return error_of(reply);
+  if (reply.body.empty()) co_return RpcError::failed("the cluster has too many voters to list");
+  co_return Json(std::string(reinterpret_cast<const char*>(reply.body.data()), reply.body.size()));
+}
+
 Result remove_member(RegistryCall& call, const Json& params) {
   return change(call, params, MembershipVerb::kRemove);
 }
@@ -526,7 +538,7 @@ std::vector<Method> consensus_methods() {
       {.name = "raft.log", .ask = log},
       {.name = "consensus.evidence", .ask = evidence},
       {.name = "cluster.add", .ask = add_learner},
-      {.name = "cluster.promote", .ask = with<change, kAdd>},
+      {.name = "cluster.promote", .ask = promote_member},
       {.name = "cluster.remove", .ask = remove_member, .refuses = refuses_to_remove},
       {.name = "cluster.transfer_leader", .ask = transfer, .refuses = refuses_to_lead},
       {.name = "node.drain",

@@ -88,9 +88,12 @@ std::vector<Method> stream_methods();
 std::vector<Method> signature_methods();
 std::vector<Method> balance_methods();
 
-// The functions of cluster.add and cluster.remove.
+// The functions of cluster.add, cluster.promote and cluster.remove.
 asio::awaitable<RpcResult> add_learner(RegistryCall& call, const nlohmann::json& params);
+asio::awaitable<RpcResult> promote_member(RegistryCall& call, const nlohmann::json& params);
 asio::awaitable<RpcResult> remove_member(RegistryCall& call, const nlohmann::json& params);
+// In the Byzantine mode: the text of a founding file that lists the current voters.
+asio::awaitable<RpcResult> current_founding(RegistryCall& call, const nlohmann::json& params);
 // Makes "key", which goes after "ttl_seconds". The error is a conflict if the key exists.
 asio::awaitable<RpcResult> claim_key(RegistryCall& call, const nlohmann::json& params);
 

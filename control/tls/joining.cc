@@ -324,7 +324,8 @@ absl::StatusOr<NodeId> Joining::next_id(const Issuer& issuer, const std::string&
   if (known_of(issuer, **token, key.get(), now) != nullptr) return kNoNode;
   const auto authority = open_authority(issuer);
   if (!authority.ok()) return authority.status();
-  return authority->is_issuer() ? choose_id(issuer, *authority, **token, now) : kNoNode;
+  auto node = choose_id(issuer, *authority, **token, now);
+  return !node.ok() || authority->is_issuer() ? node : kNoNode;
 }
 
 absl::Status Joining::check_not_revoked(const AuthorityFolder& authority, const Token* token) {
@@ -361,7 +362,7 @@ absl::Status Joining::replace(const std::string& secret, const std::string& requ
   Token& token = **found;
   token.replaces = node;
   token.key = std::move(key);
-  if (!keeps_id || has_node(token.first_members, node)) return absl::OkStatus();  // choose_id()
+  if (!keeps_id || !may_inherit(secret, node)) return absl::OkStatus();
   token.node = node;
   token.mark.clear();
   return absl::OkStatus();
@@ -397,6 +398,12 @@ void Joining::spend(NodeId node) {
   for (Token& token : tokens_) {
     if (token.node == node && token.first_members != 0) token.is_spent = true;
   }
+}
+
+bool Joining::may_inherit(const std::string& secret, NodeId node) const {
+  return std::ranges::any_of(tokens_, [&](const Token& token) {
+    return is_same(token.secret, secret) && !has_node(token.first_members, node);
+  });
 }
 
 bool Joining::knows(const std::string& secret) const {

@@ -81,6 +81,8 @@ class Joining {
   absl::StatusOr<Joined> readmit(const Issuer& issuer, const std::string& secret,
                                  const std::string& request, X509* old, Nanos now,
                                  absl::FunctionRef<absl::Status(NodeId)> check);
+  // Whether the machine of this secret may get that member's id. Never a first member's.
+  bool may_inherit(const std::string& secret, NodeId node) const;
   bool knows(const std::string& secret) const;
   // The new member that has used this secret, with the key of this request. With
   // `also_spent`, it is found after spend() too.

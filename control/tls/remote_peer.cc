@@ -19,7 +19,7 @@ constexpr const char* kNamesNobody =
     "the certificate names nobody of a cluster; fix: one that ringroad cert create makes";
 constexpr const char* kOtherAuthority =
     "the node that answers does not show the authority that the token names; fix: a token that it "
-    "has printed itself, by ringroad cert invite N";
+    "has printed itself, by ringroad invite, or cert invite N";
 
 // Where an SSL object keeps its RemotePeer: asio takes the library's own place for such data.
 int peer_index() {

@@ -57,11 +57,13 @@ absl::StatusOr<ExitCode> invite(Session& session, const Given& given) {
       cat(*address, "/", text_of(*answer, "secret"), "/", text_of(*answer, "authority_sha256"));
   session.print({{"schema_version", 1},
                  {"token", token},
+                 {"id", child_of(*answer, "id")},
                  {"valid_seconds", number_of(*answer, "valid_seconds").value_or(0)}},
                 token + "\n");
   if (!session.is_json()) {
-    session.tell(cat("good for one certificate of node ", node,
-                     ", for an hour; on its machine: ringroad cert join TOKEN DIR"));
+    session.tell(cat("token ", text_of(*answer, "id"), " is good for one certificate of node ",
+                     node,
+                     ", for an hour. On its machine, pipe it into: ringroad cert join - DIR"));
   }
   return ExitCode::kOk;
 }
@@ -134,7 +136,16 @@ absl::StatusOr<json> ask_inviter(Session& session, const Token& token, EVP_PKEY*
   RpcConnection client(token.address, *std::move(transport), session.interrupts);
   params["secret"] = token.secret;
   params["request"] = control::make_request(key);
-  return client.call(method, params, session.timeout());
+  auto answer = client.call(method, params, session.timeout());
+  if (!answer.ok()) return answer;
+  for (const char* part : {"issuers", "revocations"}) {
+    const std::size_t bytes = pem_in(*answer, part).size();
+    if (bytes <= control::kPemBytesMax) continue;
+    return absl::FailedPreconditionError(
+        cat("the cluster's ", part, " have ", bytes, " bytes, and a node reads at most ",
+            control::kPemBytesMax, "; fix: see \"Replace the authority\" in machines.md"));
+  }
+  return answer;
 }
 
 std::vector<std::string> blocks_in(const std::string& pem) {
@@ -264,19 +275,21 @@ absl::StatusOr<std::string> keep_answer(const json& answer, const Token& token,
   return check_answer(directory, token);
 }
 
-absl::StatusOr<ExitCode> enroll(Session& session, const Given& given) {
+absl::StatusOr<ExitCode> take_step(Session& session, const Given& given) {
   const std::string& directory = given.text("DIR");
   const auto token = parse_token(session, given.text("TOKEN"));
   if (!token.ok()) return token.status();
   const auto key = read_or_make_key(directory + "/node.key");
   if (!key.ok()) return key.status();
   if (!given.has("--certificate")) {
-    const auto added = ask_inviter(session, *token, key->get(), "cluster.enroll");
+    const json params = given.has("--promote") ? json{{"promote", true}} : json::object();
+    const auto added = ask_inviter(session, *token, key->get(), "cluster.enroll", params);
     if (!added.ok()) return added.status();
     return session.print(*added, cat("node ", count_of(*added, "node_id"), " is a member\n"));
   }
   json params = {{"clock_seconds", wall_clock_now().count / seconds(1).count}};
   if (given.has("--replace")) params["replaces"] = given.whole("--replace", 1, kNodesMax, 1);
+  if (given.has("--node-id")) params["node_id"] = given.whole("--node-id", 1, kNodesMax, 1);
   if (given.has("--renew")) {
     const auto old = control::read_certificates(directory + "/node.pem");
     if (!old.ok()) return old.status();
@@ -289,6 +302,14 @@ absl::StatusOr<ExitCode> enroll(Session& session, const Given& given) {
   if (!uri.ok()) return uri.status();
   return session.print({{"schema_version", 1}, {"cluster", child_of(*answer, "cluster")}},
                        cat(printable(*uri), "\n"));
+}
+
+// With --json a refusal is also printed as data, which ringroad join acts on.
+absl::StatusOr<ExitCode> enroll(Session& session, const Given& given) {
+  auto code = take_step(session, given);
+  if (!code.ok() && session.is_json() && is_rpc_error(code.status()))
+    session.print({{"schema_version", 1}, {"error", data_of_rpc_error(code.status())}}, "");
+  return code;
 }
 
 // ---- cluster join ----
@@ -362,6 +383,8 @@ std::vector<Command> join_commands() {
                      {"DIR", "the directory of the node's key", Source::kFile}},
        .options = {{"--certificate", "run the preceding step: fetch a node id and a certificate"},
                    {"--replace", "with --certificate: take the place of this member", "NODE"},
+                   {"--node-id", "with --certificate: ask for this id", "NODE"},
+                   {"--promote", "in the Byzantine mode, run the following step: ask for a vote"},
                    {"--renew", "with --certificate: keep the node id of the old one in DIR"}},
        .examples = {{"ringroad cluster enroll - tls --certificate", "before the node starts"}},
        .run = enroll,
@@ -381,7 +404,7 @@ std::vector<Command> join_commands() {
       {.path = "cert join",
        .summary = "Generates a key and fetches this machine's first certificate.",
        .details = "Trusts only a node that has the CA identified in the token.",
-       .arguments = {{"TOKEN", "the token from cert invite"},
+       .arguments = {{"TOKEN", "the token from cert invite; -: standard input"},
                      {"DIR", "a new directory for the key and the certificate", Source::kFile}},
        .options = {fips_option()},
        .examples = {{"ringroad cert join 10.0.0.1:9443/0f3a/77c1 /etc/ringroad/tls/node-4",

@@ -58,7 +58,7 @@ std::vector<Command> program_commands() {
       runs("init", {kDeploy, "init"}, "Starts a new cluster with this machine's node.",
            {"ringroad init", "prints the command for the next machine"}),
       runs("join", {kDeploy, "join"}, "Adds this machine to a cluster, with a token.",
-           {"ringroad join TOKEN", "with the token that init or invite has printed"}),
+           {"ringroad join", "asks for the token that init or invite has printed"}),
       runs("invite", {kDeploy, "invite"}, "Prints a token for one more machine.",
            {"ringroad invite", "on a voter; the token is valid for one hour"}),
       runs("leave", {kDeploy, "leave"}, "Takes this machine's node out of its cluster.",
