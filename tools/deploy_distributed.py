@@ -239,6 +239,7 @@ def status_of(deployment: Deployment) -> Json:
             "cluster": deployment.cluster, "plain": deployment.plain,
             **({"byzantine": True} if deployment.byzantine else {}),
             "fabric": None if deployment.is_single else facts_of(deployment, "fabric"),
+            **({"waits_for": json.loads(deployment.waits_for)} if deployment.waits_for else {}),
             "nodes": nodes, "problems": problems}
 
 

@@ -30,8 +30,9 @@ COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "
             "join", "invite", "leave", "migrate")
 SUMMARIES = {
     "init": "start a cluster with this machine's node; prints the next command",
-    "join TOKEN": "add this machine to that cluster; run it again to resume. On a machine that has "
-                  "its node, renew an expired certificate",
+    "join [TOKEN]": "add this machine to a cluster; it asks for the token, or reads standard "
+                    "input. Run it again to resume. On a machine that has its node, renew an "
+                    "expired certificate",
     "invite": "on a voter: print another token, valid for one machine and one hour",
     "leave": "take this machine's node out of its cluster, revoke its certificates, then remove it",
     "migrate": "give this machine's node the files and units of a new one",
@@ -62,14 +63,19 @@ OPTIONS: dict[str, list[tuple[str, Kind, str]]] = {"init, join, invite, restart"
     ("--driver-arguments KEY=VALUE,...", A_WORD, "with --device: options for its DPDK driver"),
     ("--gateway IP", AN_ADDRESS, "with --device: the router toward nodes in other networks"),
     ("--mtu BYTES", range(576, 9001), "the largest packet (default: 1500, or the cluster's)"),
+], "init, join": [
+    ("--config FILE", A_PATH, "a node's configuration, or a part of one, to override the generated "
+     "one; join takes shared settings from the cluster"),
 ], "init": [
     ("--nodes-max N", range(2, 65), "how many nodes the cluster may grow to (default: 16)"),
     ("--single-authority", A_FLAG, "only this machine can invite and renew, instead of each voter"),
 ], "join": [
     ("--token-file FILE", A_WORD, "read the token from this file; - is standard input"),
+    ("--node-id NODE", range(1, 65), "the new node's id, which must never have been in use"),
     ("--replace NODE", range(1, 65), "remove that lost or wiped member, revoke it, take its place"),
 ], "deploy, init": [
     ("--name NAME", A_NAME, "the cluster's name (default: ringroad)"),
+    ("--byzantine", A_FLAG, "consensus survives members that lie: 1 of 4 nodes, 2 of 7"),
     ("--restore FILE", A_PATH, "start with the keys and streams saved by ringroad cluster backup"),
 ], "deploy, init, join": [
     ("--build DIR", A_PATH, f"where programs are (default: {BUILD if IS_INSTALLED else 'build'})"),
@@ -80,7 +86,6 @@ OPTIONS: dict[str, list[tuple[str, Kind, str]]] = {"init, join, invite, restart"
      "nodes can run without them; destroy releases the added pages"),
     ("--plain", A_FLAG, "frames are NOT encrypted: for benchmarks"),
     ("--enable-tls", A_FLAG, "frames are encrypted (the default)"),
-    ("--byzantine", A_FLAG, "consensus survives members that lie: 1 of 4 nodes, 2 of 7"),
     ("--without-control", A_FLAG, "no control processes: no CLI, no metrics, and plain frames"),
     ("--discover", A_FLAG, "configure no peers: the nodes find each other by multicast"),
     ("--fabric KIND", ("memif", "vhost"), "the switch's ports: memif (default); or vhost, where "

@@ -74,6 +74,7 @@ class Deployment:
     data: str = ""  # the directory of root's consensus log, if it is not the packaged one
     is_migrating: bool = False  # the copies that migrate makes may exist
     authority: str = ""  # the hash in the token that it has joined by
+    waits_for: str = ""  # in JSON, the step that other voters have to take; see consent.py
     card: str = ""  # the PCI address of the node's card
     bound_card: bool = False  # by this program
     card_address: str = ""  # "ADDRESS/PREFIX dev INTERFACE", if the kernel had one there
@@ -156,7 +157,8 @@ class Deployment:
             self.plain = flags[found.get("plain", "true")]
             self.fabric = found.get("fabric", "memif")
             self.byzantine = flags[found.get("byzantine", "false")]
-            for key in ("pages_before", "pages_after", "authority", "card", "card_address", "data"):
+            for key in ("pages_before", "pages_after", "authority", "card", "card_address", "data",
+                        "waits_for"):
                 setattr(self, key, found.get(key, ""))
             for key in ("made_mount", "bound_card", "is_migrating"):
                 setattr(self, key, flags[found.get(key, "false")])
@@ -200,6 +202,10 @@ class Deployment:
         except TimedOut:
             raise Failed(f"another deploy_distributed.sh is at work in {self.directory}",
                          "try again when it is done") from None
+
+    def unlock(self) -> None:
+        if self.locked:
+            self.locked.close()
 
     def write(self, path: str) -> None:
         with open(path, "w", encoding="utf-8") as file:

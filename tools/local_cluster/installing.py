@@ -126,6 +126,11 @@ def remove(deployment: Deployment) -> None:
         deployment.systemd.remove([f"node-{deployment.node}-{kind}" for kind in units.KINDS])
     if deployment.is_system and deployment.node:
         remove_system_files(deployment)
+    if deployment.data:  # --config may have put the log anywhere, also on a disk of its own
+        for path in glob.glob(f"{glob.escape(deployment.data)}/*") + [deployment.data]:
+            with contextlib.suppress(OSError):
+                if not (path.endswith("/lost+found") or os.path.ismount(path)):
+                    service_files.remove(path)
     for path, target in deployment.links().items():
         places.unlink(path, target)
     shutil.rmtree(f"{deployment.directory}/system", ignore_errors=True)

@@ -17,19 +17,17 @@ import dataclasses
 import json
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 import typing
 
-from local_cluster import (addresses, authority, ending, members, node_files, places, programs,
-                           service_files, single_node, starting)
+from local_cluster import (addresses, authority, consent, ending, given_config, members, node_files,
+                           places, programs, service_files, single_node, starting)
 from local_cluster.command_line import Options, same_command, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
-from local_cluster.membership import MEMBERS_MAX
 from local_cluster.node_files import HEADER_BYTES_MAX, Json
 from local_cluster.place import DEPLOY, MAIN
 from local_cluster.programs import CliFailed
@@ -38,6 +36,7 @@ from local_cluster.waiting import Failed, TimedOut, ignore_signals, until
 
 ADDRESSES_MAX = 63  # of /discovery/addresses
 HELD_FRAMES_MAX = 65_536
+NODES_MAX = 16  # by default: the leader sends each write to each member
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,11 +48,19 @@ class Token:
     authority: str
 
 
+class FoundingOutdated(Exception):
+    """The voters of a Byzantine cluster have changed since this node made its log."""
+
+
 def read_token(words: list[str], options: Options) -> Token:
-    if len(words) + ("--token-file" in options) != 1:
-        raise wrong_usage("join takes one token: as a word, from --token-file FILE, or - for "
-                          "standard input")
-    text = read_text(options.get("--token-file", "-")) if words in ([], ["-"]) else words[0]
+    if len(words) + ("--token-file" in options) > 1:
+        raise wrong_usage("join takes one token: from standard input, --token-file FILE, or a word")
+    path = options.get("--token-file", "-") if words in ([], ["-"]) else ""
+    if path == "-" and os.isatty(0):
+        print("token: ", end="", file=sys.stderr, flush=True)
+    text = read_text(path) if path else words[0]
+    if path == "-" and not text.strip():
+        raise wrong_usage(f"join takes one token from {MAIN} invite, and standard input has none")
     found = re.fullmatch(r"\[?([0-9a-f.:]{2,45})\]?:(\d{1,5})/[0-9a-f]{32}/([0-9a-f]{64})",
                          text.strip())
     if not found and words and os.path.isfile(words[0]):
@@ -132,18 +139,24 @@ def init(deployment: Deployment, options: Options) -> int:
         starting.start_missing(earlier)
         members.await_in_sync(earlier)
         return _finish_init(earlier)
+    options = given_config.read(options)
+    is_byzantine = "--byzantine" in options
+    if is_byzantine and "--restore" in options:
+        raise wrong_usage("--restore: is not for --byzantine; use ringroad registry restore")
     single_node.describe(deployment, options)
     deployment.cluster = options.get("--name", deployment.cluster)
     port = single_node.choose_port(deployment, options)
     mtu = single_node.mtu_of(port, options)
     with _undoing_failure(deployment):
         single_node.make_folder(deployment)
-        starting.make_certificates(deployment,
-                                   *["--issuer", "1"] * ("--single-authority" not in options))
+        # A voter that lies must not be able to issue certificates for the others.
+        do_voters_issue = not is_byzantine and "--single-authority" not in options
+        starting.make_certificates(deployment, *["--issuer", "1"] * do_voters_issue)
         os.rename(f"{deployment.directory}/tls/node-1", deployment.tls_folder)
         single_node.create(deployment, port, mtu, {
             "name": deployment.cluster, "node_id": 1, "first_members": single_node.FIRST_MEMBERS,
-            "members": [], "nodes_max": options.get("--nodes-max", MEMBERS_MAX)}, options)
+            "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX),
+            "mode": "byzantine" if is_byzantine else "raft"}, options)
         members.await_in_sync(deployment)
     return _finish_init(deployment)
 
@@ -154,24 +167,18 @@ def _finish_init(deployment: Deployment) -> int:
     if not authority.do_voters_issue(deployment):
         say(f"back up  {deployment.authority_folder}: it signs and renews all certificates")
     _say_what_next(deployment)
-    say("next     within an hour, on the next machine:")
-    say("  " + _join_command(deployment, _make_token(deployment)))
+    token, advice = _make_token(deployment)
+    say(f"next     {advice}:\n{token}")
     return 0
 
 
-def _join_command(deployment: Deployment, token: str) -> str:
-    """A host's sockets may have no route to the network of the cards."""
-    command = f"{MAIN} join {shlex.quote(token)}"
-    if deployment.card:
-        return f"sudo {command} --device CARD --address IP/PREFIX"
-    return command
-
-
-def _make_token(deployment: Deployment, ip: str = "") -> str:
+def _make_token(deployment: Deployment, ip: str = "") -> tuple[str, str]:
+    """Also returns how to use it. That is not on a command line, which other users can see."""
     made = members.call(deployment, "certificate.invite", first_members=single_node.FIRST_MEMBERS)
     host, _, port = made["listen"].rpartition(":")
-    own = single_node.read_config(deployment)["local_node"]
-    if not ip and not deployment.card:
+    config = single_node.read_config(deployment)
+    own = config["local_node"]
+    if not ip and config["ports"][0].get("kind") == "udp":
         ip = own.get("advertise_address", own["bind_address"])
     if not ip and host in ("0.0.0.0", "[::]"):
         try:
@@ -179,7 +186,12 @@ def _make_token(deployment: Deployment, ip: str = "") -> str:
         except Failed as failed:
             raise Failed(str(failed), f"{MAIN} invite --address IP{deployment.option}") from None
     address = addresses.with_port(ip, port) if ip else made["listen"]
-    return f"{address}/{made['secret']}/{made['authority_sha256']}"
+    # A host's sockets may have no route to the network of the cards.
+    command = (f"sudo {MAIN} join --device CARD --address IP/PREFIX" if deployment.card
+               else f"{MAIN} join")
+    name = f" (id {made['id']})" if "id" in made else ""
+    return (f"{address}/{made['secret']}/{made['authority_sha256']}",
+            f"within an hour, run `{command}` on the next machine, and paste this token{name}")
 
 
 def _is_certificate_good(deployment: Deployment) -> bool:
@@ -211,21 +223,31 @@ def invite(deployment: Deployment, options: Options) -> int:
                      "start a node that has it. If there is none, see \"When no node can issue\" "
                      "in machines.md")
     _await_own_certificate(deployment)
-    say(_make_token(deployment, ip))
+    token, advice = _make_token(deployment, ip)
     if sys.stdout.isatty():
-        say(f"for one machine, within an hour: {_join_command(deployment, 'TOKEN')}", sys.stderr)
+        say(f"{advice}:", sys.stderr)
+    say(token)
     return 0
 
 
 # ---- join ----
 
 def join(deployment: Deployment, token: Token, options: Options) -> int:
+    options = given_config.read(options)
+    try:
+        return _join(dataclasses.replace(deployment), token, options, may_start_over=True)
+    except FoundingOutdated:
+        say("again    the voters have changed meanwhile, so the node needs a new log")
+        return _join(deployment, token, options, may_start_over=False)
+
+
+def _join(deployment: Deployment, token: Token, options: Options, may_start_over: bool) -> int:
     earlier = _open_earlier(deployment)
     is_known = bool(earlier and authority.is_trusted(earlier, token.authority))
     if earlier and earlier.is_single and earlier.stage == COMPLETE:
         if _renew_if_refused(earlier, token):
             return 0
-    elif earlier and is_known and _must_start_over(earlier, token):
+    elif earlier and is_known and _must_start_over(earlier, token, options):
         _undo(earlier)
         earlier = None
     if earlier and is_known:
@@ -239,12 +261,12 @@ def join(deployment: Deployment, token: Token, options: Options) -> int:
     with _undoing_failure(deployment):
         starting.start_missing(deployment)
         if deployment.stage != COMPLETE:
-            _enroll(deployment, token)
+            _enroll(deployment, token, may_start_over)
         members.await_in_sync(deployment)
-        # Nodes that join at once can see different learners, and would promote too many together.
-        # Without a turn it goes on: one voter too many is better than a failed join.
-        with members.turn(deployment, members.PROMOTING, members.TURN_SECONDS + 10):
-            members.promote_as_needed(deployment)
+        if not deployment.byzantine:
+            members.await_voters(deployment)
+        elif deployment.stage != COMPLETE:
+            _become_voter(deployment, token)
         deployment.remember("stage", COMPLETE)
         authority.await_issuers(deployment)
         starting.start_missing(deployment)
@@ -287,14 +309,15 @@ def _renew_if_refused(deployment: Deployment, token: Token) -> bool:
     return True
 
 
-def _must_start_over(deployment: Deployment, token: Token) -> bool:
+def _must_start_over(deployment: Deployment, token: Token, options: Options) -> bool:
     """Whether an interrupted join has made no member, and this token is for another id."""
     if deployment.stage != ENROLLING:
         return False
     with contextlib.suppress(CliFailed), tempfile.TemporaryDirectory(
             dir=f"{deployment.directory}/tmp") as folder:
         service_files.copy(f"{deployment.tls_folder}/node.key", f"{folder}/node.key")
-        cluster = _ask_inviter(deployment, token, "--certificate", folder=folder)["cluster"]
+        cluster = _ask_inviter(deployment, token, "--certificate", *_as_words(options, "--node-id"),
+                               folder=folder)["cluster"]
         return all(one["node_id"] != deployment.node for one in (cluster, *cluster["members"]))
     return False
 
@@ -308,35 +331,35 @@ def _ask_inviter(deployment: Deployment, token: Token, *options: str, folder: st
     except CliFailed as failed:
         if failed.cli_code == CliFailed.UNREACHABLE:
             failed.mend = f"see that the node there runs, and allow TCP port {token.port} to it"
-        elif re.search("ringroad[- ]deploy destroy", failed.mend):
+        elif failed.reason == "node_is_void":
             failed.mend = f"{DEPLOY} destroy{deployment.option}    then join with another token"
-        elif failed.cli_code == CliFailed.DENIED or "cert invite" in failed.mend:
-            failed.mend = f"get another token from {MAIN} invite"
+        elif failed.reason == "id_in_use" and "--replace" not in options:
+            failed.mend += ". To take the place of a lost node, use --replace instead"
+        elif failed.reason == "cluster_full":  # the refusal does not name the members
+            failed.notes.append(f"for a further node, {failed.mend}")
+            failed.notes.append("if this machine takes the place of node N, which ringroad cluster "
+                                "status shows as down on any member:")
+            failed.mend = same_command("--replace", "N")
+        elif failed.cli_code == CliFailed.USAGE and "--node-id" in options:
+            failed.mend = "upgrade the inviting node, or do not choose the node's id"
         raise
+
+
+def _as_words(options: Options, *names: str) -> list[str]:
+    return [word for name in names if name in options for word in (name, str(options[name]))]
 
 
 def _fetch_certificate(deployment: Deployment, token: Token, options: Options) -> Json:
     """The inviting node needs some seconds to notice that a replaced node is gone."""
-    if "--replace" not in options:
-        return dict(_ask_inviter(deployment, token, "--certificate")["cluster"])
-    say(f"replace  node {options['--replace']}: it is removed, and its certificates are revoked")
-    failures: list[Failed] = []
-
     def fetch() -> Json:
-        try:
-            return dict(_ask_inviter(deployment, token, "--certificate", "--replace",
-                                     str(options["--replace"]))["cluster"])
-        except CliFailed as failed:
-            if failed.cli_code == CliFailed.DENIED:
-                raise
-            failures.append(failed)
-            return {}
+        return dict(_ask_inviter(deployment, token, "--certificate",
+                                 *_as_words(options, "--node-id", "--replace"))["cluster"])
 
-    try:
-        return until(fetch, deployment.patience, "the replacement",
-                     report=lambda _: say(f"         waiting: {failures[-1]}"))
-    except TimedOut:
-        raise failures[-1] from None
+    if "--replace" not in options:
+        return fetch()
+    say(f"replace  node {options['--replace']}: it is removed, and its certificates are revoked")
+    return consent.await_change(deployment, "remove", options["--replace"], fetch,
+                                lambda failed: failed.cli_code in (failed.DENIED, failed.USAGE))
 
 
 def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port,
@@ -351,13 +374,8 @@ def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port
     try:
         cluster = _fetch_certificate(deployment, token, options)
     except CliFailed as failed:
-        if failed.cli_code == CliFailed.DENIED:
+        if failed.cli_code == CliFailed.DENIED and not failed.reason:
             deployment.authority = ""  # no token is bound to a new key
-        elif "/limits/nodes_max" in failed.mend:  # the refusal does not name the members
-            failed.notes.append(f"for a further node, {failed.mend}")
-            failed.notes.append("if this machine takes the place of node N, which ringroad cluster "
-                                "status shows as down on any member:")
-            failed.mend = same_command("--replace", "N")
         raise
     for member in cluster["members"]:
         if member["address"] == options.get("--advertise", port.ip):
@@ -391,16 +409,11 @@ def _settings_for(cluster: Json, mtu: int, zone: str) -> Json:
     return settings
 
 
-def _merged(document: Json, changes: Json) -> Json:
-    return document | {key: _merged(document.get(key, {}), value) if isinstance(value, dict)
-                       else value for key, value in changes.items()}
-
-
 def _copy_settings(deployment: Deployment, settings: Json) -> None:
     """Restarts the node with them, before it becomes a member."""
     path = deployment.config_of(deployment.node)
     config = json.loads(read_text(path))
-    if (wanted := _merged(config, settings)) == config:
+    if (wanted := given_config.merged(config, settings)) == config:
         return
     say(f"copy     the cluster's settings: {', '.join('/' + key for key in sorted(settings))}")
     ending.end_all(deployment)
@@ -411,26 +424,62 @@ def _copy_settings(deployment: Deployment, settings: Json) -> None:
     starting.start_missing(deployment)
 
 
-def _enroll(deployment: Deployment, token: Token) -> None:
-    is_first_attempt = deployment.stage == NEW
+def _ask_for_change(deployment: Deployment, token: Token, change: str) -> bool:
+    """A token may end while a Byzantine node waits. The voters can make the change without it."""
+    try:
+        return bool(_ask_inviter(deployment, token, *["--promote"] * (change == "promote")))
+    except CliFailed as failed:
+        if not deployment.byzantine or failed.cli_code not in (failed.DENIED, failed.UNREACHABLE):
+            raise
+        needed = consent.Needed.of_all(change, deployment.node,
+                                       members.call(deployment, "raft.status"))
+        needed.notes.append(f"the inviting node has not asked for it: {failed}")
+        raise needed from None
+
+
+def _enroll(deployment: Deployment, token: Token, may_start_over: bool) -> None:
+    may_be_added = deployment.stage != NEW
     deployment.remember("stage", ENROLLING)
-    failures: list[Failed] = []
+    if deployment.byzantine:
+        for offer in members.call(deployment, "raft.status")["byzantine"]["offered_keys"]:
+            if offer["node_id"] == deployment.node:
+                say(f"key      of node {deployment.node} begins with {offer['key_begins_hex']}")
 
     def is_member() -> bool:
-        if members.call(deployment, "raft.status")["leader_id"]:  # it writes to members only
-            return True
-        try:
-            return bool(_ask_inviter(deployment, token))
-        except CliFailed as failed:
-            if failed.cli_code == CliFailed.DENIED and is_first_attempt and not failures:
-                deployment.remember("stage", NEW)
-                raise
-            failures.append(failed)
-            return False
+        status = members.call(deployment, "raft.status")
+        # Under Raft, a leader writes to members only.
+        return bool(deployment.node in status["voters"] + status["learners"]
+                    if deployment.byzantine else status["leader_id"])
 
-    try:
-        until(is_member, deployment.patience, "membership",
-              report=lambda _: say(f"         waiting to be added: {failures[-1]}"))
-    except TimedOut:
-        raise failures[-1] from None
+    def is_final(failed: CliFailed) -> bool:
+        nonlocal may_be_added
+        if failed.reason == "outdated_founding" and may_start_over and not is_member():
+            deployment.remember("stage", NEW)
+            deployment.unlock()
+            raise FoundingOutdated
+        if failed.cli_code == CliFailed.DENIED and not may_be_added:
+            deployment.remember("stage", NEW)
+            return True
+        may_be_added = True
+        return False
+
+    consent.await_change(deployment, "add", deployment.node, lambda: is_member()
+                         or _ask_for_change(deployment, token, "add"), is_final)
     say(f"member   node {deployment.node} is added, and catches up")
+
+
+def _become_voter(deployment: Deployment, token: Token) -> None:
+    """For the Byzantine mode, where no leader promotes. The request also uses the token up."""
+    def is_settled() -> bool:
+        voters = members.call(deployment, "raft.status")["voters"]
+        return deployment.node in voters or len(voters) >= starting.VOTERS_MAX
+
+    def attempt() -> bool:
+        try:
+            _ask_for_change(deployment, token, "promote")
+        except (CliFailed, consent.Needed):
+            if not is_settled():
+                raise
+        return is_settled()
+
+    consent.await_change(deployment, "promote", deployment.node, attempt)

@@ -198,6 +198,13 @@ def promote_as_needed(deployment: Deployment, leaving: int = 0) -> None:
         deployment, "cluster", "promote", str(node)), leaving)
 
 
+def await_voters(deployment: Deployment) -> None:
+    """Gives the leader time to promote learners."""
+    with contextlib.suppress(TimedOut):
+        until(lambda: call(deployment, "raft.status").get("voters_settled") is not False,
+              deployment.patience, "the voters")
+
+
 def issuers(deployment: Deployment) -> set[int]:
     """The running nodes that can sign certificates."""
     found = call(deployment, "cluster.members")["members"]
@@ -246,12 +253,15 @@ def revoke_self(deployment: Deployment) -> None:
 
 def say_tolerance(cluster: str, status: Json, running: set[int]) -> None:
     voters, count = set(status["voters"]), len(status["voters"] + status["learners"])
-    failures = max(0, len(voters & running) - len(voters) // 2 - 1)
+    mode = status.get("byzantine") or {}
+    failures = max(0, len(voters & running) - mode.get("quorum", len(voters) // 2 + 1))
+    liars = mode.get("liars_max")
     if down := sorted(voters - running):
         warn(f"voters that are down: {', '.join(map(str, down))}")
     say(f"cluster  {cluster} has {count_nodes(count)}, {len(voters)} voting. It survives "
         f"{failures} failure{'s' * (failures != 1)}"
-        + ("; with 3 nodes it survives 1" if count < 3 else ""))
+        + (f", and {liars} liar{'s' * (liars != 1)}" if mode
+           else "; with 3 nodes it survives 1" if count < 3 else ""))
 
 
 def say_state(deployment: Deployment) -> None:

@@ -1,6 +1,7 @@
 """The built programs of a cluster, and their command lines."""
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
@@ -24,14 +25,18 @@ CARDS_MAX = 32  # ports of VHOST_FABRIC
 
 
 class CliFailed(Failed):
-    """With the CLI's own words."""
-    NOT_FOUND, UNREACHABLE, UNHEALTHY, TIMED_OUT, DENIED = 3, 4, 5, 6, 7
+    """With the CLI's own words. `data` is that of the error, if the command prints it as JSON."""
+    USAGE, NOT_FOUND, UNREACHABLE, UNHEALTHY, TIMED_OUT, DENIED = 2, 3, 4, 5, 6, 7
 
     def __init__(self, done: subprocess.CompletedProcess[str]) -> None:
         said = " ".join(done.stderr.split()).removeprefix("ringroad: ")
         text, _, mend = said.partition("fix: ")
         super().__init__(text.rstrip("; ") or f"exit code {done.returncode}", mend)
         self.cli_code = done.returncode
+        self.data: dict[str, typing.Any] = {}
+        with contextlib.suppress(ValueError, KeyError, TypeError):
+            self.data = dict(json.loads(done.stdout)["error"])
+        self.reason = self.data.get("reason", "")
 
 
 def nats_server() -> str | None:

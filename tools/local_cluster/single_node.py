@@ -4,14 +4,17 @@ It finds its peers by asking their addresses, and remembers them. So no other no
 changes when it comes, moves or leaves.
 """
 import contextlib
+import copy
 import json
 import os
+import pathlib
 import socket
+import tempfile
 import typing
 
-from local_cluster import (addresses, authority, cards, deploying, ending, installing, last_copy,
-                           members, node_files, places, programs, rolling, service_files, starting,
-                           units)
+from local_cluster import (addresses, authority, cards, consent, deploying, ending, given_config,
+                           installing, last_copy, members, node_files, places, programs, rolling,
+                           service_files, starting, units)
 from local_cluster.command_line import Options, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import CARD_PAGES, FOLDERS, NEW, Deployment
@@ -24,7 +27,14 @@ MTU = 1500
 FIRST_MEMBERS = (1,)
 RESTART_SECONDS = 600  # that one node may keep the others waiting
 FORGET_SECONDS = 10  # of nodes that are no members: they have left, or failed to join
-Port = typing.Union[addresses.Address, cards.Card]
+
+
+class GivenPort(typing.NamedTuple):
+    """One that --config describes, and that the kernel does not serve."""
+    ip: str
+
+
+Port = typing.Union[addresses.Address, cards.Card, GivenPort]
 
 
 def describe(deployment: Deployment, options: Options) -> None:
@@ -63,6 +73,10 @@ def choose_port(deployment: Deployment, options: Options, peer: str = "") -> Por
         raise wrong_usage("--driver-arguments: is for --device")
     if "--gateway" in options or "/" in options.get("--address", ""):
         raise wrong_usage("--gateway and a prefix length are for --device; the kernel routes here")
+    if given_config.has_own_port(options):
+        if "--address" not in options:
+            raise wrong_usage("--config: its port needs /local_node/bind_address")
+        return GivenPort(options["--address"])
     address = (addresses.named(options["--address"]) if "--address" in options
                else addresses.toward(peer) if peer else addresses.default())
     for number in (members.LINK_PORT, members.DISCOVERY_PORT):
@@ -73,7 +87,7 @@ def choose_port(deployment: Deployment, options: Options, peer: str = "") -> Por
 
 
 def mtu_of(port: Port, options: Options, of_cluster: int = 0) -> int:
-    if isinstance(port, cards.Card):
+    if not isinstance(port, addresses.Address):
         return int(options.get("--mtu", of_cluster or MTU))
     mtu = int(options.get("--mtu", of_cluster or min(port.mtu(), MTU)))
     if mtu > port.mtu():
@@ -93,12 +107,13 @@ def _write_config(deployment: Deployment, config: Json) -> None:
     node_files.replace(deployment.config_of(deployment.node), config)
 
 
-def _check_config(deployment: Deployment, config: Json) -> None:
+def _check_config(deployment: Deployment, config: Json, is_given: bool = False) -> None:
     draft = f"{deployment.directory}/tmp/node.json"
     node_files.save(draft, config)
     programs.run([f"{deployment.build}/{programs.CLI}", "config", "check", draft],
-                 "the node cannot reach its peers with this port",
-                 "see --address, and for a card --gateway")
+                 *(("the node's configuration is invalid", "see --config") if is_given else (
+                     "the node cannot reach its peers with this port",
+                     "see --address, and for a card --gateway")))
 
 
 def _set_port(config: Json, port: Port, mtu: int, peers: list[str]) -> None:
@@ -111,7 +126,7 @@ def _set_port(config: Json, port: Port, mtu: int, peers: list[str]) -> None:
 def _set_issuer(deployment: Deployment, config: Json, is_everywhere: bool = False) -> None:
     """New machines ask over TCP. The kernel does not have the address of a card."""
     ip = config["local_node"]["bind_address"]
-    if is_everywhere or config["ports"][0]["kind"] != "udp":
+    if is_everywhere or config["ports"][0].get("kind") != "udp":
         ip = "::" if ":" in ip else "0.0.0.0"
     config["security"]["tls"]["issuer"] = deployment.authority_folder
     config["control"]["remote"] = {"listen": addresses.with_port(ip, members.LINK_PORT)}
@@ -129,6 +144,11 @@ def _set_options(deployment: Deployment, config: Json, options: Options) -> None
         deployment.is_gateway_chosen = True
         if not os.path.isdir(f"{places.SYSTEM_CONFIG}/tls/gateway"):  # the default directory
             gateway.setdefault("tls", {}).setdefault("directory", deployment.tls_folder)
+            if deployment.byzantine and not authority.has_key(deployment) and (
+                    gateway["tls"]["directory"] == deployment.tls_folder):
+                raise Failed("--gateway-listen: in the Byzantine mode, only the node with the "
+                             "authority obtains a gateway's certificate by itself",
+                             "create one there, and name it in /gateway/tls/directory", code=2)
 
 
 def _take_card(deployment: Deployment, card: cards.Card) -> None:
@@ -154,11 +174,26 @@ def _take_id(deployment: Deployment, node: int) -> None:
         deployment.remember("data", f"{deployment.directory}/consensus/node-{node}")
 
 
-def _make_log(deployment: Deployment, first_members: typing.Iterable[int], backup: str,
-              mtu: int) -> Json:
+def _make_byzantine_log(deployment: Deployment, folder: str, founding: str) -> None:
+    """Without a founding, this node founds the cluster."""
+    with tempfile.TemporaryDirectory(dir=f"{deployment.directory}/tmp") as keys:
+        service_files.copy(deployment.tls_folder, f"{keys}/node-{deployment.node}")
+        if founding:
+            pathlib.Path(keys, "founding").write_text(founding)
+        else:
+            node_files.make_founding(deployment.build, keys, FIRST_MEMBERS, "--cluster",
+                                     deployment.cluster)
+        node_files.make_byzantine_log(deployment.build, folder, deployment.node, keys)
+
+
+def _make_log(deployment: Deployment, cluster: Json, backup: str, mtu: int) -> Json:
     """Returns the limits that the backup requires."""
     with service_files.staged(deployment.log_folder) as folder:
-        place = deployment.build, folder, deployment.node, first_members, deployment.cluster
+        if deployment.byzantine:
+            _make_byzantine_log(deployment, folder, cluster.get("founding", ""))
+            return {}
+        place = (deployment.build, folder, deployment.node, cluster["first_members"],
+                 deployment.cluster)
         if not backup:
             node_files.make_log(*place)
             return {}
@@ -173,28 +208,43 @@ def _make_log(deployment: Deployment, first_members: typing.Iterable[int], backu
 def create(deployment: Deployment, port: Port, mtu: int, cluster: Json, options: Options) -> None:
     """Makes the node's files, and starts it. `cluster` is as certificate.join returns it."""
     node, group = cluster["node_id"], places.SYSTEM_USER if deployment.is_system else ""
+    given_config.check(options, cluster)
+    given = copy.deepcopy(options["--config"])
+    for pointer in cluster.get("shared_keys", []):
+        given_config.take(given, pointer)
     deployment.remember("cluster", cluster["name"])
+    deployment.remember("byzantine", cluster.get("mode") == "byzantine")
     _take_id(deployment, node)
+    if folder := given.get("consensus", {}).get("directory"):
+        deployment.remember("data", folder)
     say(f"node     {node} of cluster {deployment.cluster} at {port.ip}, MTU {mtu}, "
         f"{deployment.security}\n         in {os.path.dirname(deployment.config_of(node))}")
-    limits = _make_log(deployment, cluster["first_members"], options.get("--restore", ""), mtu)
+    limits = _make_log(deployment, cluster, options.get("--restore", ""), mtu)
     config = node_files.with_timers({
         "cluster": {"name": deployment.cluster}, "local_node": {"node_id": node},
         "discovery": {"answer": True, "multicast": False, "forget_after_s": FORGET_SECONDS},
         "limits": {"nodes_max": cluster["nodes_max"], **limits},
         "security": {"tls": {"directory": deployment.tls_folder}},
-        "consensus": {"directory": deployment.log_folder},
+        "consensus": {"directory": deployment.log_folder,
+                      **({"mode": "byzantine"} if deployment.byzantine else {})},
         "host": {"socket": f"{deployment.own_sockets}/node-{node}.sock", "group": group},
         "control": {"socket": deployment.control_socket_of(node), "group": group,
                     "audit": {"file": deployment.audit_file, "rotate_mb": node_files.AUDIT_MB}},
         "gateway": {"tls": {"directory": deployment.tls_folder}}})
-    _set_port(config, port, mtu, [member["address"] for member in cluster["members"]])
-    _set_options(deployment, config, options)
+    peers = [member["address"] for member in cluster["members"]]
+    _set_port(config, port, mtu, peers)
+    config["ports"] = given.pop("ports", config["ports"])
+    config["ports"][0]["mtu"] = mtu
     if cluster.get("voters_issue"):
         authority.expect_key(deployment)
     if os.path.isdir(deployment.authority_folder):
         _set_issuer(deployment, config)
-    _check_config(deployment, config)
+    config = given_config.merged(config, given)
+    deployment.is_gateway_chosen = "listen" in config["gateway"]
+    if isinstance(listed := config["discovery"]["addresses"], list):
+        config["discovery"]["addresses"] = peers + [one for one in listed if one not in peers]
+    _set_options(deployment, config, options)
+    _check_config(deployment, config, bool(options["--config"]))
     _write_config(deployment, config)
     if isinstance(port, cards.Card):
         _take_card(deployment, port)
@@ -401,6 +451,9 @@ def leave(deployment: Deployment, is_forced: bool) -> int:
 
 def _remove_member(deployment: Deployment, status: Json) -> Json:
     node = deployment.node
+    if deployment.byzantine:
+        return consent.await_own_removal(
+            deployment, lambda: members.command(deployment, "cluster", "remove", str(node)))
     try:
         if node in status["voters"]:
             members.promote_as_needed(deployment, leaving=node)

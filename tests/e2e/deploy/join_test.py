@@ -44,7 +44,7 @@ def test_the_first_machine_is_replaced_like_any_other(scene):
 
     d = network.add()
     (replace,) = blocks_of("## Replace a machine")
-    said = d.run(f"TOKEN={c.invite()} N=1; {replace.strip()} --gateway-listen 0.0.0.0:4222").out
+    said = d.run(f"N=1; {replace.strip()} --gateway-listen 0.0.0.0:4222 <<<{c.invite()}").out
     assert said[-1].endswith("survives 1 failure") and d.members() == ([2, 3, 4], []), said
     check_work(d, c)
     c.eventually("ringroad cluster status")
@@ -134,7 +134,7 @@ def test_a_killed_join_continues(scene):
     _, a, b, c = first_and_others(scene, 3)
     b.join(a.invite())
     token = a.invite()
-    for step in ("ask ", "node  ", "dataplane   ready", "member ", "promote "):
+    for step in ("ask ", "node  ", "dataplane   ready", "member "):
         joining = c.start(f"exec ringroad-deploy join {token}")
         harness.wait(lambda: step in joining.text() or not joining.alive(), 60, step, joining)
         joining.kill()
@@ -253,6 +253,48 @@ def test_a_new_machine_gets_the_settings_that_must_agree(scene):
     check_work(a, d)
 
 
+def test_a_byzantine_cluster_needs_a_second_voter_from_the_fifth_machine_on(scene):
+    _, a, b, c, d, e = first_and_others(scene, 5, "--byzantine")
+    given = {"local_node": {"node_id": 12, "name": "twelve"}, "rights": [{"who": "*"}],
+             "consensus": {"directory": "/var/tmp/log"}}
+    b.run(f"echo '{json.dumps(given)}' >given.json")
+    b.join(a.invite(), "--config given.json")
+    config = edit(b, 12, lambda _: None)
+    assert config["local_node"]["name"] == "twelve" and "rights" not in config, config
+    assert "is or was in use" in c.join(a.invite(), "--node-id 12", 1).text()
+    for joining in [one.start(f"ringroad-deploy join {a.invite()} --node-id {node}")
+                    for node, one in ((3, c), (4, d))]:
+        assert joining.finish(200) == 0, joining.tail()
+    assert a.members() == ([1, 3, 4, 12], [])
+
+    def consent(change, node, to):
+        def step():
+            return json.loads("".join(to.run("ringroad-deploy status --json", None).out)
+                              or "{}").get("waits_for", {})
+        harness.wait(lambda: step().get("change") == change and step()["missing"] == 1, 90, change)
+        assert step()["node_id"] == node and 3 in step()["voters"], step()
+        c.run(f"ringroad cluster {change} {node} --timeout 60")
+
+    token = a.invite()
+    said = e.join(token, SHORT, 1).text()
+    assert "ringroad cluster add 2" in said and a.members() == ([1, 3, 4, 12], []), said
+    joining = e.start(f"ringroad-deploy join {token} --patience 90")
+    consent("add", 2, e)
+    consent("promote", 2, e)
+    assert joining.finish(200) == 0 and "1 liar" in joining.out[-1], joining.tail()
+    assert e.members() == ([1, 2, 3, 4, 12], [])
+
+    leaving = b.start("ringroad-deploy leave --patience 90")
+    consent("remove", 12, b)
+    assert leaving.finish(200) == 0, leaving.tail()
+    b.run("test ! -e /var/tmp/log")
+    d.wipe()
+    joining = d.start(f"ringroad-deploy join {a.invite()} --replace 4 --patience 90")
+    consent("remove", 4, d)
+    assert joining.finish(200) == 0, joining.tail()
+    assert d.members() == ([1, 2, 3, 5], [])
+
+
 def test_a_restored_cluster_is_sized_for_the_largest_entry(scene):
     _, a, b = first_and_others(scene, 2)
     for size, write, read in (
@@ -276,7 +318,7 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
     rights = [{"who": "*", "follow": ["news"]}]
     edit(a, 1, lambda config: config.update(rights=rights))
     a.run("ringroad config apply $DIR/node-1.json")
-    ways = ("ringroad-deploy join {}", "echo {} | ringroad join -",
+    ways = ("ringroad-deploy join {}", "echo {} | script -qec 'ringroad join' /dev/null",
             r"printf '\xef\xbb\xbf%s \r\n' {} >token; ringroad-deploy join --token-file token")
     lines = [way.format(a.invite()) for way in ways]
     for joining in [machine.start(line) for machine, line in zip(others, lines)]:

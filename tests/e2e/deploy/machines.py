@@ -7,6 +7,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shlex
 import signal
 import struct
 
@@ -223,8 +224,7 @@ def follow_the_readme(network):
                        pathlib.Path(harness.TREE, "README.md").read_text(), re.M)
     assert len(steps) == 4, steps
     for name, line in steps:
-        last = machines[name].run(line.replace("TOKEN", token)).out[-1]
-        token = last.split()[-1]
+        token = last = machines[name].run(f"{line} <<<{shlex.quote(token)}").out[-1]
     assert last.endswith("3 nodes, 3 voting. It survives 1 failure"), last
     a, b, c = machines.values()
     c.eventually("ringroad cluster status")

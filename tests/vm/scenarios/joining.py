@@ -21,7 +21,8 @@ def deploy(guest, line, token="", run=None):
     line = with_long_timeouts(line)
     address = guest.address.replace(".0.", ".0.1")
     return (run or guest.run)(
-        f"TOKEN={token.strip()} CARD={guest.cards[0].interface} ADDRESS={address}\n{line}",
+        f"CARD={guest.cards[0].interface} ADDRESS={address}\n{line}"
+        + f" <<<{token.strip()}" * bool(token),
         user="tester", seconds=600)
 
 
@@ -42,7 +43,7 @@ def check(guests, kinds):
 
 
 def two_join_on_sockets_and_one_on_a_card(a, b, c):
-    deploy(b, "sudo " + deploy(a, "sudo ringroad-deploy init").splitlines()[-1].strip())
+    deploy(b, "sudo ringroad join", deploy(a, "sudo ringroad-deploy init").splitlines()[-1])
     a.run("ringroad registry put greeting hello --timeout 60")
     (join,) = manual.blocks("Network cards", page=PAGE)
     said = deploy(c, f"{join.strip()} --driver-arguments speed=25000",
@@ -62,7 +63,7 @@ def the_others_move_to_cards_and_a_dead_card_is_given_back(a, b, c):
         deploy(guest, move)
     check((a, b, c), ["nic"] * 3)
     on_a_terminal = a.run("script -qec 'ringroad-deploy invite' /dev/null")
-    assert "join TOKEN --device CARD" in on_a_terminal, on_a_terminal
+    assert "join --device CARD" in on_a_terminal, on_a_terminal
     b.run("systemd-run --unit sink ringroad-gen sink --verify full")
     wait(lambda: b.succeeds("journalctl -u sink | grep receives"), "the sink")
     nodes.check_traffic(json.loads(a.run(f"ringroad-gen run --to 2 {nodes.TRAFFIC}")))
@@ -73,7 +74,7 @@ def one_leaves_its_card_and_joins_on_a_socket(a, b, c):
     deploy(c, "sudo ringroad-deploy leave")
     c.run(f"ip link show {c.cards[0].interface}; grep -E 'HugePages_Total: +0' /proc/meminfo\n"
           "test -z \"$(find /etc/systemd/system -name 'ringroad-*@*')\"")
-    deploy(c, "sudo ringroad-deploy join $TOKEN", a.run("ringroad-deploy invite"))
+    deploy(c, "sudo ringroad-deploy join", a.run("ringroad-deploy invite"))
     deploy(c, "sudo ringroad-deploy stop; test -z \"$(pidof ringroad-dataplane)\"\n"
               "sudo ringroad-deploy start")
 

@@ -175,7 +175,7 @@ def a_backup_is_restored_into_new_machines(writer, a, b, c):
 
 def the_first_machine_is_replaced(writer, a, b, c):
     b.run(WIPE)
-    said = deploy(b, f"TOKEN={invite(a)} N=1; {block('Replace a machine')}")
+    said = deploy(b, f"N=1; {block('Replace a machine').strip()} <<<{invite(a)}")
     assert said.endswith("survives 1 failure\n"), said
     writer.check()
 
