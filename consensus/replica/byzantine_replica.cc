@@ -295,6 +295,7 @@ ConsensusCounts ByzantineReplica::counts() const {
   const byzantine::Counts& own = core_->counts();
   counts.is_leader = leader_ == config_.raft.id;
   counts.is_voter = core_->is_voter();
+  counts.members = members.all().bits();
   counts.term = core_->ledger().epoch();
   counts.first_index = next(snapshot_.index).value;
   counts.last_index = last_.index.value;

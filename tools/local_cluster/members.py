@@ -198,13 +198,6 @@ def promote_as_needed(deployment: Deployment, leaving: int = 0) -> None:
         deployment, "cluster", "promote", str(node)), leaving)
 
 
-def await_voters(deployment: Deployment) -> None:
-    """Gives the leader time to promote learners."""
-    with contextlib.suppress(TimedOut):
-        until(lambda: call(deployment, "raft.status").get("voters_settled") is not False,
-              deployment.patience, "the voters")
-
-
 def issuers(deployment: Deployment) -> set[int]:
     """The running nodes that can sign certificates."""
     found = call(deployment, "cluster.members")["members"]
