@@ -37,7 +37,8 @@ control_tls_lib = static_library('ringroad_control_tls',
   'tls/issuing.cc', 'tls/joining.cc', 'tls/judge.cc', 'tls/key_agreement.cc',
   'tls/peer_certificates.cc', 'tls/remote_peer.cc', 'tls/renewal.cc', 'tls/sha256.cc',
   'tls/signature.cc', 'tls/signing_request.cc', 'tls/tls_context.cc',
-  'tls/list_exchange.cc', 'tls/revocation_lists.cc', 'tls/issuers.cc',
+  'tls/list_exchange.cc', 'tls/revocation_lists.cc', 'tls/issuers.cc', 'tls/removal_plan.cc',
+  'tls/trust_file.cc', 'tls/trust_sources.cc',
   override_options: cold_options, dependencies: control_tls_deps)
 control_tls_dep = declare_dependency(link_with: control_tls_lib, dependencies: control_tls_deps)
 
@@ -101,7 +102,7 @@ control_lib = static_library('ringroad_control',
   'state/node_model.cc', 'state/node_model_ports.cc',
   'state/zones.cc', 'streams/stream_copy.cc', 'streams/stream_table.cc', 'streams/stream_watch.cc',
   'tls/certificate_renewer.cc', 'tls/link_keys.cc', 'tls/tls_stream.cc', page_text,
-  'tls/revocation_service.cc', 'tls/gateway_certificate.cc',
+  'tls/revocation_service.cc', 'tls/gateway_certificate.cc', 'tls/certificate_keeper.cc',
   cpp_args: [coroutine_args, '-DRINGROAD_VERSION="' + meson.project_version() + '"'],
   override_options: cold_options, link_with: agent_formats_lib,
   dependencies: [control_deps, kernels_dep, cares_dep, dns_answer_dep, p256_dep, cli11_dep])

@@ -169,6 +169,10 @@ RpcResult result_of(const MethodParts& parts, const absl::StatusOr<Joining::Join
                  {"authority", joined->authority},
                  {"above", joined->above},
                  {"revocations", joined->revocations}};
+  // The lists lack what the authority cannot sign, or has not signed yet.
+  if (const auto credentials = parts.credentials()) {
+    result["trust"] = print_trust(verdicts_in(credentials->issuers()->facts()));
+  }
   if (!joined->issuers.empty()) result["issuers"] = joined->issuers;
   if (joined->first_members != 0) result["cluster"] = cluster_json(parts, *joined);
   return result;

@@ -125,6 +125,7 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
       page_(loop, methods_, streams_.figures(), log) {
   discovery_.set_config(options.config);
   take_up_peers();
+  keys_.ask_voters_by([this] { return ask_voters(); });
   keys_.on_handshake([this](NodeId peer, const std::string& failure) {
     AuditFields fields = {{"peer", peer.value}, {"result", failure.empty() ? "agreed" : "failed"}};
     if (failure.empty()) fields["group"] = keys_.groups()[peer];
@@ -148,7 +149,7 @@ absl::Status ControlProcess::start() {
         RemoteListener::Options{.listen = config.control.remote_listen,
                                 .cluster = config.cluster_name,
                                 .node = config.local_node.node_id,
-                                .directory = config.security.tls_directory,
+                                .credentials = [this] { return keys_.remote_credentials(); },
                                 .page_json = [this] { return page_.latest(true); }},
         server_, log_);
     if (auto status = remote_->start(); !status.ok()) return status;
@@ -214,6 +215,17 @@ asio::awaitable<void> ControlProcess::keep_time() {
   }
 }
 
+asio::awaitable<std::uint64_t> ControlProcess::ask_voters() {
+  std::string method = "raft.status";
+  nlohmann::json params = nlohmann::json::object();
+  const RpcResult result = co_await methods_.call(std::move(method), std::move(params), nullptr);
+  std::uint64_t voters = 0;
+  if (const auto* status = std::get_if<nlohmann::json>(&result)) {
+    for (const auto& id : status->at("voters")) voters |= node_bit(NodeId{id.get<std::uint16_t>()});
+  }
+  co_return voters;
+}
+
 asio::awaitable<void> ControlProcess::feed_watchdog() {
   const auto interval = service_.ping_interval();
   while (interval && !is_stopping_) {
@@ -233,6 +245,7 @@ asio::awaitable<void> ControlProcess::keep_balance() {
 void ControlProcess::tick() {
   refresh();
   const Nanos now = monotonic_now();
+  if (state_.is_live()) keys_.set_members(state_.report().consensus.members);
   keys_.tick(state_.table(), now);
   state_.set_secret_problems(keys_.problems());
   state_.known().certificate = keys_.certificate();

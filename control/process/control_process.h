@@ -78,6 +78,7 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
  private:
   asio::awaitable<void> keep_time();
   asio::awaitable<void> feed_watchdog();
+  asio::awaitable<std::uint64_t> ask_voters();
   asio::awaitable<void> keep_balance();
   asio::awaitable<void> read_file_again();
   void tick();

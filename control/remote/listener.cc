@@ -16,14 +16,12 @@
 #include "control/base/rethrow.h"
 #include "control/remote/page_visit.h"
 #include "dataplane/net/address.h"
-#include "dataplane/system/clock.h"
 
 namespace ringroad::control {
 namespace {
 
 using asio::ip::tcp;
 
-constexpr Nanos kReadInterval = seconds(1);        // of the certificates
 constexpr Nanos kMembersInterval = seconds(5);     // between two looks at those who were let in
 constexpr unsigned kSilentNetworkMs = 60'000;      // then a connection is given up
 constexpr std::size_t kFirstLineBytesMax = 4'096;  // of a client that is not believed
@@ -104,7 +102,6 @@ absl::Status RemoteListener::start() {
         absl::StrCat("/control/remote/listen: ", options_.listen, ": ", error.message(),
                      "; fix: a free port and an address of this machine"));
   }
-  read_credentials();
   asio::co_spawn(loop_,
                  accept_loop(acceptor_, pause_, telling(log_, "accept of remote access"),
                              [this](tcp::socket socket) { receive(std::move(socket)); }),
@@ -125,11 +122,11 @@ void RemoteListener::tick(Nanos now) {
   if (now < next_look_ || is_stopped_) return;
   next_look_ = now + kMembersInterval;
   std::erase_if(members_, [](const auto& member) { return member.expired(); });
-  if (members_.empty()) return;
-  read_credentials();
+  const auto credentials = options_.credentials();
+  if (credentials == nullptr) return;
   for (const auto& member : members_) {
     const std::shared_ptr<TlsStream> stream = member.lock();
-    const std::string fault = stream == nullptr ? "" : stream->fault_by(*credentials_);
+    const std::string fault = stream == nullptr ? "" : stream->fault_by(*credentials);
     if (fault.empty()) continue;
     log_.info("remote access ends", {{"who", stream->peer().uri}, {"reason", fault}});
     server_.note_refused(stream->peer().uri, fault);
@@ -144,30 +141,18 @@ std::string RemoteListener::address() const {
   return to_string(parse_ip(endpoint.address().to_string()).value_or(IpAddress{}), endpoint.port());
 }
 
-// Wrong files leave the old ones in force, as they do for links (tls/link_keys.h).
-void RemoteListener::read_credentials() {
-  const Nanos now = monotonic_now();
-  if (now < next_read_) return;
-  next_read_ = now + kReadInterval;
-  auto read = Credentials::read(options_.directory, options_.cluster, options_.node);
-  const std::string fault = read.ok() ? "" : std::string(read.status().message());
-  if (fault != fault_ && !fault.empty()) log_.error("remote access", {{"reason", fault}});
-  fault_ = fault;
-  if (read.ok()) credentials_ = *std::move(read);
-}
-
 void RemoteListener::receive(tcp::socket socket) {
-  read_credentials();
-  if (credentials_ == nullptr) {
+  const auto credentials = options_.credentials();
+  if (credentials == nullptr) {
     ++counts_.failed;
     return;
   }
   set_up(socket);
   asio::error_code ignored;
   const std::string address = socket.remote_endpoint(ignored).address().to_string();
-  auto stream = TlsStream::create(std::move(socket), *credentials_,
-                                  absl::StrCat("node ", options_.node.value),
-                                  absl::AsciiStrToLower(options_.cluster));
+  auto stream =
+      TlsStream::create(std::move(socket), *credentials, absl::StrCat("node ", options_.node.value),
+                        absl::AsciiStrToLower(options_.cluster));
   if (!stream.ok()) {
     ++counts_.failed;
     return log_.error(std::string(stream.status().message()));

@@ -7,7 +7,7 @@
 //
 // A browser whose certificate is believed gets the live page (page/page_answers.h).
 //
-// Certificates are read again for new connections, and for those that stay. The event loop's.
+// The latest credentials judge new connections, and those that stay. The event loop's.
 #pragma once
 
 #include <atomic>
@@ -37,7 +37,8 @@ class RemoteListener {
     std::string listen;  // "address:port"; port 0: the kernel chooses
     std::string cluster;
     NodeId node;
-    std::string directory;        // of the node's certificate
+    // Null: there are none. Nothing else may use their TLS context.
+    std::function<std::shared_ptr<const Credentials>()> credentials;
     Nanos patience = seconds(5);  // with a client that has not proved who it is, and with a browser
     std::function<std::string()> page_json = {};  // for viewers
   };
@@ -70,7 +71,6 @@ class RemoteListener {
   asio::awaitable<void> greet(GuestPointer guest);
   asio::awaitable<void> refuse(GuestPointer guest);
   void note_refusal(const Guest& guest, const std::string& reason);
-  void read_credentials();
 
   asio::io_context& loop_;
   const Options options_;
@@ -78,9 +78,6 @@ class RemoteListener {
   Log& log_;
   asio::ip::tcp::acceptor acceptor_;
   asio::steady_timer pause_;
-  std::shared_ptr<const Credentials> credentials_;
-  std::string fault_;  // of the files, when they were read last
-  Nanos next_read_{};
   std::list<GuestPointer> guests_;                 // the oldest first
   std::vector<std::weak_ptr<TlsStream>> members_;  // who was let in
   Nanos next_look_{};                              // at their certificates

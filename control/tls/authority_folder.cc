@@ -11,6 +11,7 @@
 #include <ctime>
 #include <filesystem>
 #include <iterator>
+#include <set>
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
@@ -34,10 +35,6 @@ absl::Status make_directory(const std::string& path) {
   std::filesystem::create_directories(path, error);
   if (!error) return absl::OkStatus();
   return absl::InternalError(absl::StrCat(path, ": ", error.message()));
-}
-
-bool is_later(const X509_CRL* list, const X509_CRL* other) {
-  return ASN1_TIME_compare(X509_CRL_get0_lastUpdate(list), X509_CRL_get0_lastUpdate(other)) > 0;
 }
 
 absl::Status write_authority(const std::string& directory, const std::string& pem, EVP_PKEY* key) {
@@ -95,10 +92,15 @@ absl::StatusOr<AuthorityFolder> AuthorityFolder::open(const std::string& directo
 }
 
 absl::StatusOr<AuthorityFolder> AuthorityFolder::open_for_node(const std::string& directory,
-                                                               const std::string& node_directory) {
+                                                               const std::string& node_directory,
+                                                               SharedFacts facts) {
   auto folder = open(directory);
-  if (!folder.ok() || !folder->is_issuer()) return folder;
-  auto issuers = Issuers::read(node_directory);
+  if (!folder.ok() || (node_directory.empty() && !folder->is_issuer())) return folder;
+  const auto known = facts_for(node_directory, std::move(facts));
+  if (!known.ok()) return known.status();
+  folder->issuers_ = Issuers(*known);
+  if (!folder->is_issuer()) return folder;
+  auto issuers = Issuers::read(node_directory, *known);
   if (!issuers.ok()) return issuers.status();
   const auto lists = folder->revocations();
   if (!lists.ok()) return lists.status();
@@ -162,7 +164,6 @@ absl::StatusOr<Certificate> AuthorityFolder::certify_issuer(EVP_PKEY* key,
     return absl::FailedPreconditionError(absl::StrCat(
         "the chain of issuers has its limit of ", kIssuerChainMax, "; fix: replace the authority"));
   }
-  // Peers would ignore some of the issuers, and with them their revocation lists.
   if (issuers_.certificates().size() >= kIssuersMax) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the cluster has had its limit of ", kIssuersMax, " issuers; fix: replace the authority"));
@@ -186,8 +187,8 @@ absl::Status AuthorityFolder::write_down(const X509* certificate, const std::str
   const std::string file = path("issued.txt");
   std::string line =
       cat(serial_of(certificate), " ", time_text(X509_get0_notAfter(certificate)), " ", uri);
-  if (is_issuer()) line += cat(" ", kMarkWord, issued_mark(certificate));
-  for (const std::string& mark : after_) line += is_issuer() ? cat(" ", kAfterWord, mark) : "";
+  line += cat(" ", kMarkWord, issued_mark(certificate));
+  for (const std::string& mark : after_) line += cat(" ", kAfterWord, mark);
   line += "\n";
   const FileDescriptor opened{
       ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)};
@@ -219,14 +220,28 @@ absl::StatusOr<AuthorityFolder::Lists> AuthorityFolder::revocations() const {
   return lists;
 }
 
-absl::StatusOr<bool> AuthorityFolder::has_revoked(NodeId node) const {
+absl::StatusOr<bool> AuthorityFolder::has_revoked(NodeId node, const X509* shown) const {
   const auto lists = revocations();
   if (!lists.ok()) return lists.status();
-  if (lists->own == nullptr) return false;
+  const std::string key = key_id_of(certificate());
+  const auto is_revoked = [&](const std::string& number) {
+    return issuers_.facts().contains(revoked_fact(key, number)) ||
+           (lists->own != nullptr && is_listed(lists->own.get(), number));
+  };
+  if (shown != nullptr && (issuers_.is_revoked(shown) || is_revoked(serial_of(shown)))) return true;
   const auto numbers = numbers_of(node, true);
+  if (absl::IsNotFound(numbers.status())) return false;
   if (!numbers.ok()) return numbers.status();
-  return std::ranges::any_of(
-      *numbers, [&](const std::string& number) { return is_listed(lists->own.get(), number); });
+  return std::ranges::any_of(*numbers, is_revoked);
+}
+
+void AuthorityFolder::add_issued_facts(TrustFacts& facts) const {
+  const std::string key = key_id_of(certificate()), now = now_text();
+  for (const Issued& one : issued().value_or(std::vector<Issued>{})) {
+    if (one.end < now || !parse_uri(one.uri)) continue;
+    const std::string mark = is_issued_mark(one.mark) ? one.mark : "";
+    facts.insert(IssuedFact{mark, key, one.number, one.uri, one.end}.as_fact());
+  }
 }
 
 absl::StatusOr<std::vector<AuthorityFolder::Issued>> AuthorityFolder::issued() const {
@@ -356,27 +371,49 @@ absl::StatusOr<std::vector<std::string>> AuthorityFolder::revoke_node(NodeId nod
   return numbers;
 }
 
-absl::StatusOr<std::vector<std::string>> AuthorityFolder::missing_marks(X509_CRL* own) const {
-  std::vector<std::string> marks;
-  if (!is_issuer()) return marks;
-  const auto all = issued();
-  if (absl::IsNotFound(all.status())) return marks;
+// The facts that this authority can put into its list, for nodes that learn only from lists.
+std::vector<std::string> AuthorityFolder::entries_for_facts() const {
+  std::vector<std::string> entries;
+  const std::string own = revoked_fact(key_id_of(certificate()), "");
+  for (const auto& [name, value] : facts_under(issuers_.facts(), own)) {
+    entries.push_back(name.substr(own.size()));
+  }
+  for (const std::string_view prefix : {kValidFacts, kRevokedFacts}) {
+    for (const auto& [name, value] : facts_under(issuers_.facts(), prefix)) {
+      const std::string mark = name.substr(prefix.size());
+      const bool is_mark = prefix == kValidFacts ? is_issued_mark(mark) && !is_outdated_mark(mark)
+                                                 : is_revoked_mark(mark);
+      if (is_issuer() && is_mark && !issuers_.is_in_lists(mark)) entries.push_back(mark);
+    }
+  }
+  std::erase_if(entries, [](const std::string& one) {
+    return one.empty() || one.find_first_not_of("0123456789ABCDEF") != std::string::npos;
+  });
+  return entries;
+}
+
+absl::StatusOr<std::vector<std::string>> AuthorityFolder::missing_entries(X509_CRL* own) const {
+  auto all = issued();
+  if (absl::IsNotFound(all.status())) all = std::vector<Issued>{};
   if (!all.ok()) return all.status();
-  const auto add = [&](const std::string& mark) {
-    if (own == nullptr || !is_listed(own, mark)) marks.push_back(mark);
-  };
+  std::vector<std::string> entries = entries_for_facts();
+  std::set<std::string> voided;
   for (const Issued& one : *all) {
     if (!is_issued_mark(one.mark) || has_ended(one.mark)) continue;
-    add(one.mark);
-    // Another issuer has revoked its holder, and may not have known of this certificate.
-    if (one.after.empty() || !std::ranges::all_of(one.after, is_issued_mark) ||
-        has_ended(one.after.front(), kChainCheckedDays) ||
-        issuers_.is_listed(revoked_mark(one.mark))) {
-      continue;
-    }
-    if (issuers_.revoked_depth(one.after) >= 0) add(revoked_mark(one.mark));
+    if (is_issuer()) entries.push_back(one.mark);
+    // Somebody else has revoked its holder, and may not have known of this certificate.
+    const bool has_revoked_holder =
+        !one.after.empty() && std::ranges::all_of(one.after, is_issued_mark) &&
+        !has_ended(one.after.front(), kChainCheckedDays) &&
+        (voided.contains(one.after.front()) || issuers_.revoked_depth(one.after) >= 0);
+    const bool is_known = issuers_.is_listed(revoked_mark(one.mark));
+    if (has_revoked_holder) voided.insert(one.mark);
+    if (is_issuer() && has_revoked_holder && !is_known) entries.push_back(revoked_mark(one.mark));
+    if (!is_issuer() && (has_revoked_holder || is_known)) entries.push_back(one.number);
   }
-  return marks;
+  if (own != nullptr)
+    std::erase_if(entries, [own](const auto& one) { return is_listed(own, one); });
+  return entries;
 }
 
 absl::Status AuthorityFolder::update_list(const RevocationLists& others) const {
@@ -389,7 +426,7 @@ absl::Status AuthorityFolder::update_list(const RevocationLists& others) const {
     if (auto text = sign_list({}, kRevocationDays, other.get()); !text.ok()) return text.status();
   }
   const ASN1_TIME* const due = own == nullptr ? nullptr : X509_CRL_get0_nextUpdate(own);
-  const auto marks = missing_marks(own);
+  const auto marks = missing_entries(own);
   if (!marks.ok()) return marks.status();
   const bool is_due = due != nullptr && seconds_until(due) <= kListSecondsLeftMin;
   if (!is_due && marks->empty()) return absl::OkStatus();

@@ -3,8 +3,8 @@
 //   ca.pem, ca.key   the authority; its key can speak for every node. If it is none of its own
 //                    making, those that lead from it to a root may follow in ca.pem
 //   issued.txt       a line for each certificate that was signed: number, end, URI, and "joined"
-//                    if it is the first of a machine that has come with a token. An issuer of
-//                    issuers.h adds mark=MARK, and after=MARK for the chain of whoever has asked
+//                    if it is the first of a machine that has come with a token. Then follow
+//                    mark=MARK (issuers.h), and after=MARK for the chain of whoever has asked
 //   crl.pem          its revocation list; missing until one is needed. Lists of others may follow
 //   pending          instead of all these: the node gets its issuing key when it becomes a voter
 //
@@ -25,9 +25,10 @@ class AuthorityFolder {
  public:
   static absl::StatusOr<AuthorityFolder> open(const std::string& directory);
   // For the node whose own files are in `node_directory`. Fails for an issuer that they do not
-  // admit.
+  // admit. For `facts`, see facts_for().
   static absl::StatusOr<AuthorityFolder> open_for_node(const std::string& directory,
-                                                       const std::string& node_directory);
+                                                       const std::string& node_directory,
+                                                       SharedFacts facts = nullptr);
   // Makes directory and authority where there is none. With `issuer`, that is the first issuer of
   // issuers.h, for that node.
   static absl::StatusOr<AuthorityFolder> open_or_make(const std::string& directory,
@@ -39,7 +40,7 @@ class AuthorityFolder {
 
   // Whether each voter has an authority of its own.
   bool is_issuer() const { return node_of_issuer(certificate()) != kNoNode; }
-  // After open_for_node(): the node's issuers and lists, and this one's list as it was then.
+  // After open_for_node(): the node's facts, issuers and lists, and this one's list as it was then.
   const Issuers& issuers() const { return issuers_; }
   // The number of authorities above this one.
   std::size_t depth() const { return depth_; }
@@ -69,8 +70,11 @@ class AuthorityFolder {
   bool has_signed_for(NodeId node) const;
   // How many certificates for `uri` end on the same day as one that is signed now.
   std::size_t signed_today(const std::string& uri) const;
-  // Whether one of these is on the revocation list, since the latest machine joined as that node.
-  absl::StatusOr<bool> has_revoked(NodeId node) const;
+  // Whether one of these is revoked, since the latest machine joined as that node. `shown` is a
+  // further one, or null.
+  absl::StatusOr<bool> has_revoked(NodeId node, const X509* shown = nullptr) const;
+  // Adds an issued/ fact for each certificate that it has signed, and that has not expired.
+  void add_issued_facts(TrustFacts& facts) const;
   // The entry that revokes a certificate; an error when this authority cannot revoke it.
   absl::StatusOr<std::string> number_of(X509* certificate) const;
   // Adds numbers to the revocation list, perhaps none, and dates it anew. Returns its text.
@@ -79,7 +83,8 @@ class AuthorityFolder {
   // or null: an authority from a backup has no record of the latest ones.
   absl::StatusOr<std::vector<std::string>> revoke_node(NodeId node, X509* shown) const;
   // Signs the list again if it is soon out of date, or if one of `others` is from this authority
-  // and is later or has further entries. It takes those over. An issuer also adds its marks.
+  // and is later or has further entries. It takes those over. It also adds what it can of the
+  // node's facts, and an issuer adds its marks.
   absl::Status update_list(const RevocationLists& others) const;
 
   const X509* certificate() const { return authority_.certificate.get(); }
@@ -109,7 +114,8 @@ class AuthorityFolder {
   absl::Status write_down(const X509* certificate, const std::string& uri) const;
   absl::StatusOr<std::vector<std::string>> numbers_of(NodeId node, bool since_join) const;
   absl::StatusOr<std::vector<std::string>> entries_to_revoke(NodeId node, X509* shown) const;
-  absl::StatusOr<std::vector<std::string>> missing_marks(X509_CRL* own) const;
+  absl::StatusOr<std::vector<std::string>> missing_entries(X509_CRL* own) const;
+  std::vector<std::string> entries_for_facts() const;
   absl::StatusOr<std::string> sign_list(std::vector<std::string> numbers, int days,
                                         X509_CRL* other) const;
 

@@ -293,7 +293,7 @@ absl::StatusOr<PrivateKey> read_private_key(const std::string& path, const X509*
 }
 
 absl::StatusOr<std::vector<RevocationList>> read_revocations(const std::string& path) {
-  const auto pem = read_text_file(path, kPemBytesMax);
+  const auto pem = read_text_file(path, kListFileBytesMax);
   if (!pem.ok()) return pem.status();
   return parse_all<RevocationList>(path, *pem, "revocation list", PEM_read_bio_X509_CRL);
 }

@@ -68,6 +68,7 @@ long seconds_until(const ASN1_TIME* time);
 
 // Files in PEM. Their errors begin with the path. One damaged block refuses the whole file.
 inline constexpr std::size_t kPemBytesMax = 1024 * 1024;
+inline constexpr std::size_t kListFileBytesMax = 32 * kPemBytesMax;  // of a crl.pem
 // The first certificate in a text; null: there is none.
 Certificate certificate_in(std::string_view pem);
 // All certificates of a file, at least one.

@@ -1,8 +1,7 @@
-// Obtains and renews a node's certificates: its own and its gateway's after two thirds of their
-// life, and an issuing key when it becomes a voter. A node that can issue also answers its peers.
-// How they talk stands in renewal.h.
+// Obtains and renews a node's certificates when it is told to: its own, its gateway's, and an
+// issuing key. A node that can issue also answers its peers. renewal.h has the messages.
 //
-// The event loop's.
+// The certificate thread's.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "control/base/log.h"
-#include "control/core/node_table.h"
-#include "control/process/dataplane_channel.h"
 #include "control/tls/credentials.h"
 #include "control/tls/gateway_certificate.h"
+#include "control/tls/outbox.h"
 #include "control/tls/renewal.h"
 #include "dataplane/config/config.h"
 
@@ -23,34 +20,37 @@ namespace ringroad::control {
 
 class CertificateRenewer {
  public:
-  // Both outlive it.
-  CertificateRenewer(DataplaneChannel& channel, Log& log) : channel_(channel), log_(log) {}
+  explicit CertificateRenewer(Outbox& outbox) : outbox_(outbox) {}
 
   void set_config(const NodeConfig& config);
+  void set_standing(const Standing& standing) { standing_ = standing; }
   // Reads the authority's and the gateway's files. After `credentials` have changed, and regularly.
-  void look(const Credentials& credentials);
-  // Once a second. Both return true when the node's files are new.
-  bool tick(const Credentials& credentials, const NodeTable& table, Nanos now);
-  bool on_message(NodeId from, std::span<const std::byte> message, const Credentials& credentials,
-                  Nanos now);
+  void look(const Credentials& credentials, const SharedFacts& trust);
+  // Asks the first of these nodes that was not asked lately, if that certificate is still due.
+  void renew(CertificateKind kind, std::span<const NodeId> ask, const Credentials& credentials,
+             const SharedFacts& trust, Nanos now);
+  // The caller passes on a request for an issuing key only if it is from a voter.
+  void on_message(NodeId from, std::span<const std::byte> message, const Credentials& credentials,
+                  const SharedFacts& trust, Nanos now);
 
+  const RenewalFacts& facts() const { return facts_; }
   // The value of NodeRecord::issuer.
-  std::uint8_t issuer_rank() const { return rank_; }
+  std::uint8_t issuer_rank() const { return signs_for_others() ? rank_ : 1; }
   const GatewayCertificate& gateway() const { return gateway_; }
 
  private:
-  bool can_issue() const { return rank_ >= 2; }
-  bool is_due(Purpose purpose, const CertificateFacts& facts) const;
-  bool request(Purpose purpose, const Credentials& credentials, const NodeTable& table, Nanos now);
-  std::vector<NodeId> peers_to_ask(const NodeTable& table, Nanos now) const;
-  void answer(NodeId from, Purpose purpose, std::span<const std::byte> message, Nanos now);
-  bool take_up(NodeId from, Purpose purpose, std::span<const std::byte> answer,
+  bool signs_for_others() const;
+  bool is_due(Purpose purpose) const;
+  void look_at_authority(const Credentials& credentials, const SharedFacts& trust);
+  void answer(NodeId from, Purpose purpose, std::span<const std::byte> message,
+              const SharedFacts& trust, Nanos now);
+  void take_up(NodeId from, Purpose purpose, std::span<const std::byte> answer,
                const Credentials& credentials);
   absl::Status install(Purpose purpose, const Identity& made, const Credentials& credentials) const;
-  void send(NodeId peer, std::span<const std::byte> message);
 
-  DataplaneChannel& channel_;
-  Log& log_;
+  Outbox& outbox_;
+  Standing standing_;
+  RenewalFacts facts_;
   NodeConfig config_;
   std::map<Purpose, RenewalRequester> requesters_;
   std::optional<RenewalIssuer> issuer_;
@@ -58,7 +58,6 @@ class CertificateRenewer {
   std::uint8_t rank_ = 0;
   bool has_foreign_signer_ = false;  // this node is an issuer, and another one has signed for it
   GatewayCertificate gateway_;
-  std::uint64_t voters_ = 0;
 };
 
 }  // namespace ringroad::control

@@ -20,25 +20,16 @@ constexpr long kDaySeconds = 86'400;
 constexpr long kAnyTime = std::numeric_limits<long>::max();
 
 // Others may be there, too, such as a node's own: they are no reason to believe anybody.
-absl::Status add_authorities(X509_STORE* store, const std::string& path) {
+absl::Status add_authorities(X509_STORE* store, Issuers& issuers, const std::string& path) {
   const auto all = read_certificates(path);
   if (!all.ok()) return all.status();
   int count = 0;
   for (const Certificate& one : *all) {
     if (is_authority(one.get())) count += X509_STORE_add_cert(store, one.get());
+    issuers.add(one.get());
   }
   if (count > 0) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(path, ": no authority's certificate is there"));
-}
-
-// None where there is no file.
-absl::StatusOr<std::vector<RevocationList>> add_revocations(X509_STORE* store,
-                                                            const std::string& path) {
-  auto lists = read_revocations(path);
-  if (absl::IsNotFound(lists.status())) return std::vector<RevocationList>{};
-  if (!lists.ok()) return lists.status();
-  for (const RevocationList& list : *lists) X509_STORE_add_crl(store, list.get());
-  return lists;
 }
 
 CertificateStack behind_first(const std::vector<Certificate>& all) {
@@ -58,11 +49,22 @@ bool ends_soon(const X509* certificate, long seconds_max) {
 
 }  // namespace
 
-absl::StatusOr<std::vector<RevocationList>> believe(SSL_CTX* context,
-                                                    const std::string& directory) {
+absl::StatusOr<std::vector<RevocationList>> believe(SSL_CTX* context, const std::string& directory,
+                                                    SharedFacts facts) {
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
-  if (auto status = add_authorities(store, directory + "/ca.pem"); !status.ok()) return status;
-  return add_revocations(store, directory + "/crl.pem");
+  const auto known = facts_for(directory, std::move(facts));
+  if (!known.ok()) return known.status();
+  const auto issuers = std::make_shared<Issuers>(*known);
+  if (auto status = add_authorities(store, *issuers, directory + "/ca.pem"); !status.ok())
+    return status;
+  auto lists = read_lists(directory);
+  if (!lists.ok()) return lists;
+  for (const RevocationList& list : *lists) {
+    X509_STORE_add_crl(store, list.get());
+    issuers->add(list.get());
+  }
+  set_issuers(store, issuers);
+  return lists;
 }
 
 absl::Status use_identity(SSL_CTX* context, const std::vector<Certificate>& chain, EVP_PKEY* key,
@@ -104,12 +106,14 @@ std::string stamp_of_files(const std::string& directory, std::initializer_list<c
 
 absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::read(const std::string& directory,
                                                                      const std::string& cluster,
-                                                                     NodeId node) {
-  return read_named(directory, "node", node_uri(cluster, node), node);
+                                                                     NodeId node,
+                                                                     SharedFacts facts) {
+  return read_named(directory, "node", node_uri(cluster, node), node, std::move(facts));
 }
 
 absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::read_named(
-    const std::string& directory, const std::string& name, const std::string& uri, NodeId node) {
+    const std::string& directory, const std::string& name, const std::string& uri, NodeId node,
+    SharedFacts facts) {
   const auto path = [&](const std::string& file) { return absl::StrCat(directory, "/", file); };
   const std::string key_path = path(name + ".key"), certificate_path = path(name + ".pem");
   auto made_context = make_tls_context();
@@ -119,7 +123,7 @@ absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::read_named(
   SSL_CTX* const context = made->context_.get();
 
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
-  auto revocations = believe(context, directory);
+  auto revocations = believe(context, directory, std::move(facts));
   if (!revocations.ok()) return revocations.status();
 
   auto chain = read_certificates(certificate_path);
@@ -150,6 +154,15 @@ absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::read_named(
   made->certificate_ = std::move(chain->front());
   made->authority_ = std::move(verdict.first_to_end);
   return std::shared_ptr<const Credentials>(std::move(made));
+}
+
+void Credentials::set_facts(SharedFacts facts) const {
+  set_issuers(SSL_CTX_get_cert_store(context()),
+              std::make_shared<const Issuers>(issuers()->with_facts(std::move(facts))));
+}
+
+std::shared_ptr<const Issuers> Credentials::issuers() const {
+  return issuers_of(SSL_CTX_get_cert_store(context()));
 }
 
 STACK_OF(X509) * Credentials::others() const {

@@ -4,8 +4,9 @@
 //   node.pem   its certificate, and those between it and an authority
 //   node.key   the key to it; nobody else may read the file
 //   crl.pem    certificates that are revoked; may be missing
+//   trust.txt  all revocations that the node has ever known (trust_file.h); may be missing
 //
-// Immutable once read; changed files make a new one.
+// Changed files make a new one. Only the trust facts can be replaced.
 #pragma once
 
 #include <openssl/ssl.h>
@@ -19,11 +20,14 @@
 #include "control/tls/certificate.h"
 #include "control/tls/judge.h"
 #include "control/tls/tls_context.h"
+#include "control/tls/trust_file.h"
 
 namespace ringroad::control {
 
-// Gives the context ca.pem and crl.pem of the directory. Returns the revocation lists.
-absl::StatusOr<std::vector<RevocationList>> believe(SSL_CTX* context, const std::string& directory);
+// Gives the context ca.pem and crl.pem of the directory, and the facts: see facts_for(). Returns
+// the revocation lists.
+absl::StatusOr<std::vector<RevocationList>> believe(SSL_CTX* context, const std::string& directory,
+                                                    SharedFacts facts);
 // Makes the context show these certificates, which were read from `path`.
 absl::Status use_identity(SSL_CTX* context, const std::vector<Certificate>& chain, EVP_PKEY* key,
                           const std::string& path);
@@ -45,13 +49,19 @@ class Credentials {
   // Checks that the files fit together and are `node`'s. An error names file, fault and mend.
   static absl::StatusOr<std::shared_ptr<const Credentials>> read(const std::string& directory,
                                                                  const std::string& cluster,
-                                                                 NodeId node);
+                                                                 NodeId node,
+                                                                 SharedFacts facts = nullptr);
   // Reads and checks anybody's: NAME.pem and NAME.key in place of the node's, for the identity
   // `uri`.
   static absl::StatusOr<std::shared_ptr<const Credentials>> read_named(const std::string& directory,
                                                                        const std::string& name,
                                                                        const std::string& uri,
-                                                                       NodeId node = kNoNode);
+                                                                       NodeId node = kNoNode,
+                                                                       SharedFacts facts = nullptr);
+
+  // Later judgements use these facts, on all threads.
+  void set_facts(SharedFacts facts) const;
+  std::shared_ptr<const Issuers> issuers() const;
 
   // Why a peer with the same files would refuse the certificate. Empty: it would accept it.
   std::string fault() const;

@@ -9,9 +9,14 @@
 #include <climits>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "control/tls/issuers.h"
 
 namespace ringroad::control {
 namespace {
+
+// Java accepts 5 intermediate authorities by default, and rustls 6.
+constexpr std::size_t kIntermediatesWarned = 4;
 
 std::vector<std::string> hosts_of(const X509* certificate) {
   using Names = std::unique_ptr<GENERAL_NAMES, Freed<GENERAL_NAMES_free>>;
@@ -91,7 +96,17 @@ GatewayCertificate look_at_gateway(const NodeConfig& config, const Credentials& 
     found.is_due = is_obtained;  // the cluster's authority was replaced since
     return found;
   }
-  found.is_due = life.is_old || life.is_early;
+  const std::shared_ptr<const Issuers> issuers = credentials.issuers();
+  const std::vector<X509*> links = issuers->chain_of(certificate);
+  if (links.size() >= kIntermediatesWarned + 2) {
+    found.warning = absl::StrCat(
+        "the certificate of its gateway has ", links.size() - 2,
+        " intermediate authorities, and Java clients refuse more than 5; fix: see \"Replace the "
+        "authority\" in machines.md. Until then, give clients this node's current ca.pem");
+  }
+  // A certificate that the node has obtained may be void since its issuer was revoked.
+  const bool is_void = is_obtained && !links.empty() && issuers->revoked_depth(links) >= 0;
+  found.is_due = life.is_old || life.is_early || is_void;
   if (!is_obtained) return found;
   // The node has moved, or its gateway has a new name. The machine's own name may change often.
   for (const std::string& host : hosts_of(config)) {

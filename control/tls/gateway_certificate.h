@@ -16,6 +16,7 @@ struct GatewayCertificate {
   std::vector<std::string> hosts;  // for the next one
   std::string ends;                // when it ends, if that is soon; or empty
   bool has_ended = false;
+  std::string warning{};  // that its chain is getting too long for some clients; or empty
 };
 
 // Reads the gateway's files. Nothing is due for a node without a gateway that uses TLS.

@@ -87,6 +87,19 @@ bool is_issued_mark(const std::string& serial) {
   return serial.size() == kMarkDigits && serial.starts_with(kIssuedKind);
 }
 
+bool is_revoked_mark(const std::string& serial) {
+  return serial.size() == kMarkDigits && serial.starts_with(kRevokedKind);
+}
+
+NodeId node_of_mark(const std::string& mark) {
+  return NodeId{static_cast<std::uint16_t>(field_of(mark, 2, 2))};
+}
+
+std::string end_of_mark(const std::string& mark) {
+  const std::string time = clock_text(field_of(mark, 4, 4) * kSecondsInDay);
+  return time.substr(0, time.find(' '));
+}
+
 bool has_ended(const std::string& mark, int days) {
   return std::int64_t{field_of(mark, 4, 4)} + days < std::time(nullptr) / kSecondsInDay;
 }
@@ -98,27 +111,26 @@ bool is_outdated_mark(const std::string& serial) {
 
 // ---- Issuers ----
 
-absl::StatusOr<Issuers> Issuers::read(const std::string& directory) {
+absl::StatusOr<Issuers> Issuers::read(const std::string& directory, SharedFacts facts) {
+  const auto known = facts_for(directory, std::move(facts));
+  if (!known.ok()) return known.status();
   const auto certificates = read_certificates(directory + "/ca.pem");
   if (!certificates.ok()) return certificates.status();
   const auto lists = read_lists(directory);
   if (!lists.ok()) return lists.status();
-  Issuers issuers;
+  Issuers issuers(*known);
   for (const Certificate& one : *certificates) issuers.add(one.get());
   for (const RevocationList& one : *lists) issuers.add(one.get());
   return issuers;
 }
 
-Issuers Issuers::of_store(X509_STORE* store) {
-  Issuers issuers;
-  X509_STORE_lock(store);
-  const STACK_OF(X509_OBJECT)* const objects = X509_STORE_get0_objects(store);
-  for (int i = 0; i < sk_X509_OBJECT_num(objects); ++i) {
-    const X509_OBJECT* const object = sk_X509_OBJECT_value(objects, i);
-    if (X509* const certificate = X509_OBJECT_get0_X509(object)) issuers.add(certificate);
-    if (X509_CRL* const list = X509_OBJECT_get0_X509_CRL(object)) issuers.add(list);
+Issuers Issuers::with_facts(SharedFacts facts) const {
+  Issuers issuers(std::move(facts));
+  for (const Certificate& one : certificates_) {
+    X509_up_ref(one.get());
+    issuers.certificates_.emplace_back(one.get());
   }
-  X509_STORE_unlock(store);
+  issuers.lists_ = lists_;
   return issuers;
 }
 
@@ -130,7 +142,9 @@ void Issuers::add(X509* certificate) {
 
 void Issuers::add(X509_CRL* list) {
   X509_CRL_up_ref(list);
-  lists_.emplace_back(list);
+  const std::vector<std::string> serials = serials_in(list);
+  lists_.push_back(
+      std::make_shared<const List>(List{RevocationList(list), {serials.begin(), serials.end()}}));
 }
 
 // By name: each issuer's name has a random part.
@@ -140,9 +154,14 @@ bool Issuers::has(const X509* issuer) const {
   });
 }
 
-bool Issuers::is_listed(const std::string& serial) const {
-  return std::ranges::any_of(lists_, [&](const RevocationList& list) {
-    return control::is_listed(list.get(), serial) && signer_of(list.get()) != nullptr;
+bool Issuers::is_listed(const std::string& mark) const {
+  return (is_revoked_mark(mark) && facts_->contains(revoked_fact(mark))) || is_in_lists(mark);
+}
+
+bool Issuers::is_in_lists(const std::string& serial) const {
+  return std::ranges::any_of(lists_, [&](const auto& one) {
+    const X509* const signer = one->serials.contains(serial) ? signer_of(one->list.get()) : nullptr;
+    return signer != nullptr && !facts_->contains(revoked_fact(issued_mark(signer)));
   });
 }
 
@@ -164,9 +183,9 @@ bool Issuers::is_of_revoked(const X509_CRL* list) const {
 }
 
 bool Issuers::was_issued_in_time(const std::string& mark) const {
-  return std::ranges::any_of(lists_, [&](const RevocationList& list) {
-    if (!control::is_listed(list.get(), mark)) return false;
-    const X509* const signer = signer_of(list.get());
+  if (facts_->contains(valid_fact(mark))) return true;
+  return std::ranges::any_of(lists_, [&](const auto& one) {
+    const X509* const signer = one->serials.contains(mark) ? signer_of(one->list.get()) : nullptr;
     return signer != nullptr && !is_revoked(signer);
   });
 }
@@ -206,11 +225,12 @@ bool Issuers::is_admitted(X509* certificate) const {
 
 std::vector<std::string> Issuers::issued_to(NodeId node) const {
   std::vector<std::string> marks;
-  for (const RevocationList& list : lists_) {
-    for (std::string& serial : serials_in(list.get())) {
-      if (is_issued_mark(serial) && field_of(serial, 2, 2) == node.value)
-        marks.push_back(std::move(serial));
-    }
+  const auto add = [&](const std::string& mark) {
+    if (is_issued_mark(mark) && node_of_mark(mark) == node) marks.push_back(mark);
+  };
+  for (const auto& list : lists_) std::ranges::for_each(list->serials, add);
+  for (const std::string_view prefix : {kValidFacts, kIssuedFacts}) {
+    for (const auto& [name, value] : facts_under(*facts_, prefix)) add(name.substr(prefix.size()));
   }
   for (const Certificate& one : certificates_) {
     if (node_of_issuer(one.get()) == node) marks.push_back(issued_mark(one.get()));
@@ -225,15 +245,15 @@ std::vector<std::string> Issuers::marks_to_revoke(NodeId node, const X509* shown
   return marks;
 }
 
-std::vector<std::string> Issuers::entries_of(NodeId node) const {
+std::vector<std::string> Issuers::entries_of(NodeId node, bool with_others) const {
   std::vector<std::string> entries;
-  for (const RevocationList& list : lists_) {
-    const X509* const signer = signer_of(list.get());
+  for (const auto& list : lists_) {
+    const X509* const signer = signer_of(list->list.get());
     if (signer == nullptr || is_revoked(signer)) continue;
     const bool is_its = node_of_issuer(signer) == node;
-    for (std::string& serial : serials_in(list.get())) {
-      if (!is_outdated_mark(serial) && (is_its || is_issued_mark(serial)))
-        entries.push_back(std::move(serial));
+    for (const std::string& serial : list->serials) {
+      if (!is_outdated_mark(serial) && (is_its || (with_others && is_issued_mark(serial))))
+        entries.push_back(serial);
     }
   }
   return entries;
@@ -242,9 +262,9 @@ std::vector<std::string> Issuers::entries_of(NodeId node) const {
 // ---- ca.pem ----
 
 absl::StatusOr<bool> install_issuers(const std::string& directory,
-                                     std::span<const Certificate> certificates) {
+                                     std::span<const Certificate> certificates, SharedFacts facts) {
   if (certificates.empty()) return false;
-  auto issuers = Issuers::read(directory);
+  auto issuers = Issuers::read(directory, std::move(facts));
   if (!issuers.ok()) return issuers.status();
   std::vector<X509*> added;
   // One may come before the issuer that has signed it.

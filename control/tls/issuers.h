@@ -13,19 +13,25 @@
 //
 // Each issuer marks all that it signs as issued. The issuer that revokes another one takes over
 // that one's marks. Later lists of the revoked issuer are refused, so its key admits nobody else.
+// The trust facts (trust_file.h) have the same marks, and count whatever the lists say later.
 #pragma once
 
 #include <cstdint>
+#include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "control/tls/certificate.h"
+#include "control/tls/trust_file.h"
 
 namespace ringroad::control {
 
 // The longest chain of issuers. A handshake has to carry it.
 inline constexpr std::size_t kIssuerChainMax = 64;
+// The most issuers in a cluster's life. Each node keeps and sends them all.
+inline constexpr std::size_t kIssuersMax = 512;
 
 std::string issuer_uri(const std::string& cluster, NodeId node);
 // The node whose issuing key this certificate has; kNoNode: it is no issuer.
@@ -35,20 +41,29 @@ NodeId node_of_issuer(const X509* certificate);
 std::string issued_mark(const X509* certificate);
 std::string revoked_mark(const X509* certificate);
 bool is_issued_mark(const std::string& serial);
+bool is_revoked_mark(const std::string& serial);
 std::vector<std::string> issued_marks(std::span<X509* const> chain);
 // The following take an issued mark.
 std::string revoked_mark(std::string mark);
+// kNoNode for a person, client or gateway.
+NodeId node_of_mark(const std::string& mark);
+std::string end_of_mark(const std::string& mark);  // "2027-03-20"
 // Whether its certificate has ended, more than `days` ago.
 bool has_ended(const std::string& mark, int days = 0);
 // Whether `serial` is an issued mark that no list needs any more, even where a clock is far off.
 bool is_outdated_mark(const std::string& serial);
 
-// Issuers and revocation lists, and what follows from them. Any thread may use a const one.
+// Issuers, their lists and the trust facts, and what follows from them. Any thread may use a const
+// one.
 class Issuers {
  public:
-  // From the directory's ca.pem and crl.pem.
-  static absl::StatusOr<Issuers> read(const std::string& directory);
-  static Issuers of_store(X509_STORE* store);
+  Issuers() = default;
+  explicit Issuers(SharedFacts facts) : facts_(std::move(facts)) {}
+  // From the directory's ca.pem and crl.pem. For `facts`, see facts_for().
+  static absl::StatusOr<Issuers> read(const std::string& directory, SharedFacts facts = nullptr);
+  // The same issuers and lists.
+  Issuers with_facts(SharedFacts facts) const;
+  const TrustFacts& facts() const { return *facts_; }
 
   // Both take a reference. Certificates that are no issuers are ignored.
   void add(X509* certificate);
@@ -57,8 +72,10 @@ class Issuers {
   bool empty() const { return certificates_.empty(); }
   std::span<const Certificate> certificates() const { return certificates_; }
   bool has(const X509* issuer) const;
-  // In the list of one of these issuers.
-  bool is_listed(const std::string& serial) const;
+  // Whether the facts or the lists have this revoked mark.
+  bool is_listed(const std::string& mark) const;
+  // Whether it is in the list of an issuer that the facts have not revoked.
+  bool is_in_lists(const std::string& serial) const;
   bool is_revoked(const X509* certificate) const;
 
   // The certificate and the issuers above it, up to a root. Empty: they do not lead to one.
@@ -79,21 +96,27 @@ class Issuers {
   std::vector<std::string> marks_to_revoke(NodeId node, const X509* shown) const;
   // What the list that revokes the node takes over: all entries of the node's issuers, and the
   // issued marks of the others, which somebody else may be revoking at the same time.
-  std::vector<std::string> entries_of(NodeId node) const;
+  std::vector<std::string> entries_of(NodeId node, bool with_others = true) const;
 
  private:
+  struct List {
+    RevocationList list;
+    std::set<std::string> serials;
+  };
   const X509* signer_of(const X509_CRL* list) const;
   bool was_issued_in_time(const std::string& mark) const;
   int revoked_issuer(std::span<const std::string> marks) const;
 
   std::vector<Certificate> certificates_;
-  std::vector<RevocationList> lists_;
+  std::vector<std::shared_ptr<const List>> lists_;
+  SharedFacts facts_ = std::make_shared<const TrustFacts>();
 };
 
 // Appends to the directory's ca.pem those of `certificates` that its issuers have admitted. Returns
 // whether the file has changed.
 absl::StatusOr<bool> install_issuers(const std::string& directory,
-                                     std::span<const Certificate> certificates);
+                                     std::span<const Certificate> certificates,
+                                     SharedFacts facts = nullptr);
 // Appends those that the file lacks, without any check.
 absl::Status append_authorities(const std::string& directory, std::span<X509* const> certificates);
 

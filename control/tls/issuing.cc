@@ -3,7 +3,11 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <array>
+#include <ctime>
+#include <iterator>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "control/tls/issuers.h"
@@ -115,6 +119,15 @@ bool add_entry(X509_CRL* list, Revoked entry) {
 bool name_authority(X509_CRL* list, X509* issuer) {
   const Extension extension = make_extension(NID_authority_key_identifier, "keyid:always", issuer);
   return extension != nullptr && X509_CRL_add_ext(list, extension.get(), -1) == 1;
+}
+
+// The number follows the clock, so that it also grows after the authority was restored from a copy.
+bool set_list_number(X509_CRL* list, const X509_CRL* before) {
+  const std::uint64_t value = std::max(static_cast<std::uint64_t>(std::time(nullptr)),
+                                       before == nullptr ? 0 : number_of_list(before) + 1);
+  const Serial number(ASN1_INTEGER_new());
+  return number != nullptr && ASN1_INTEGER_set_uint64(number.get(), value) == 1 &&
+         X509_CRL_add1_ext_i2d(list, NID_crl_number, number.get(), 0, 0) == 1;
 }
 
 }  // namespace
@@ -231,6 +244,15 @@ bool is_listed(X509_CRL* list, const std::string& text) {
   return serial != nullptr && X509_CRL_get0_by_serial(list, &entry, serial.get()) != 0;
 }
 
+std::uint64_t number_of_list(const X509_CRL* list) {
+  const Serial number(
+      static_cast<ASN1_INTEGER*>(X509_CRL_get_ext_d2i(list, NID_crl_number, nullptr, nullptr)));
+  std::uint64_t value = 0;
+  const bool has_one = number != nullptr && ASN1_INTEGER_get_uint64(&value, number.get()) == 1;
+  (void)take_openssl_error();
+  return has_one ? value : 0;
+}
+
 absl::StatusOr<RevocationList> revoke_serials(const Identity& authority, X509_CRL* before,
                                               std::span<const std::string> serials, int days) {
   X509* const issuer = authority.certificate.get();
@@ -245,23 +267,25 @@ absl::StatusOr<RevocationList> revoke_serials(const Identity& authority, X509_CR
                  X509_CRL_set_issuer_name(made.get(), X509_get_subject_name(issuer)) == 1 &&
                  X509_CRL_set1_lastUpdate(made.get(), date) == 1 &&
                  X509_CRL_set1_nextUpdate(made.get(), until.get()) == 1 &&
-                 name_authority(made.get(), issuer);
+                 name_authority(made.get(), issuer) && set_list_number(made.get(), before);
   STACK_OF(X509_REVOKED)* const earlier =
       before == nullptr ? nullptr : X509_CRL_get_REVOKED(before);
   for (int i = 0; is_done && i < sk_X509_REVOKED_num(earlier); ++i) {
     const X509_REVOKED* const entry = sk_X509_REVOKED_value(earlier, i);
-    // Of two lists with one date, the longer one counts as the later one.
+    // Of two lists with one date, release 0.5.0 takes the longer one for the later one.
     const bool may_drop = date == now.get() && node_of_issuer(issuer) != kNoNode;
     if (may_drop && is_outdated_mark(serial_text(X509_REVOKED_get0_serialNumber(entry)))) continue;
     is_done = add_entry(made.get(), Revoked(X509_REVOKED_dup(entry)));
   }
+  std::set<std::string> listed;
+  if (is_done) std::ranges::move(serials_in(made.get()), std::inserter(listed, listed.end()));
   for (const std::string& text : serials) {
     const Serial serial = serial_from(text);
     if (serial == nullptr) {
       return absl::InvalidArgumentError(
           absl::StrCat("\"", text, "\" is no certificate's number; write it in hexadecimal"));
     }
-    if (!is_done || is_listed(made.get(), text)) continue;
+    if (!is_done || !listed.insert(serial_text(serial.get())).second) continue;
     Revoked entry(X509_REVOKED_new());
     is_done = entry != nullptr && X509_REVOKED_set_serialNumber(entry.get(), serial.get()) == 1 &&
               X509_REVOKED_set_revocationDate(entry.get(), now.get()) == 1 &&

@@ -43,6 +43,8 @@ absl::StatusOr<Certificate> certify_key(const Identity& authority, EVP_PKEY* key
 std::string serial_of(const X509* certificate);
 bool is_listed(X509_CRL* list, const std::string& serial);
 std::vector<std::string> serials_in(X509_CRL* list);
+// Its CRL number (RFC 5280, 5.2.3); 0: it has none, or one beyond 64 bits.
+std::uint64_t number_of_list(const X509_CRL* list);
 // The authority's next revocation list: the entries of `before`, which may be null, and these
 // numbers, without outdated marks. It is never dated earlier than `before`. Nodes warn of it after
 // `days` and go on using it.

@@ -109,8 +109,8 @@ absl::Status check_old(const Issuer& issuer, const AuthorityFolder& authority, X
     return absl::PermissionDeniedError(
         "this machine has a node of another cluster than the token is for");
   }
-  const auto is_revoked =
-      authority.is_issuer() ? authority.issuers().is_revoked(old) : authority.has_revoked(node);
+  const auto is_revoked = authority.is_issuer() ? authority.issuers().is_revoked(old)
+                                                : authority.has_revoked(node, old);
   if (!is_revoked.value_or(false)) return is_revoked.status();
   return absl::UnauthenticatedError(
       absl::StrCat("the certificate of node ", node.value,

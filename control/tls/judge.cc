@@ -2,11 +2,14 @@
 
 #include <openssl/x509v3.h>
 
+#include <mutex>
 #include <string_view>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "control/tls/issuers.h"
+#include "control/tls/issuing.h"
+#include "dataplane/base/check.h"
 
 namespace ringroad::control {
 namespace {
@@ -128,13 +131,31 @@ std::string fault_of_purposes(const STACK_OF(X509) * chain) {
   return {};
 }
 
-// OpenSSL asks only the list of a certificate's own signer, and knows no marks.
-int revoked_among_issuers(X509_STORE* believed, const STACK_OF(X509) * chain) {
+struct IssuersOfStore {
+  std::mutex mutex;
+  std::shared_ptr<const Issuers> issuers;
+};
+
+int issuers_index() {
+  const auto release = [](void*, void* held, CRYPTO_EX_DATA*, int, long, void*) {
+    delete static_cast<IssuersOfStore*>(held);
+  };
+  static const int index = X509_STORE_get_ex_new_index(0, nullptr, nullptr, nullptr, release);
+  return index;
+}
+
+// OpenSSL asks only the current list of a certificate's own signer, and knows no marks.
+int revoked_by_facts(X509_STORE* believed, const STACK_OF(X509) * chain) {
+  const std::shared_ptr<const Issuers> issuers = issuers_of(believed);
+  if (issuers == nullptr) return kNone;
   std::vector<X509*> links;
   links.reserve(static_cast<std::size_t>(sk_X509_num(chain)));
   for (int i = 0; i < sk_X509_num(chain); ++i) links.push_back(sk_X509_value(chain, i));
-  if (node_of_issuer(links.back()) == kNoNode) return kNone;
-  return Issuers::of_store(believed).revoked_depth(links);
+  for (std::size_t i = 0; i + 1 < links.size(); ++i) {
+    if (issuers->facts().contains(revoked_fact(key_id_of(links[i + 1]), serial_of(links[i]))))
+      return static_cast<int>(i);
+  }
+  return issuers->revoked_depth(links);
 }
 
 Certificate first_to_end(const STACK_OF(X509) * chain) {
@@ -151,6 +172,24 @@ Certificate first_to_end(const STACK_OF(X509) * chain) {
 
 }  // namespace
 
+void set_issuers(X509_STORE* believed, std::shared_ptr<const Issuers> issuers) {
+  auto* held = static_cast<IssuersOfStore*>(X509_STORE_get_ex_data(believed, issuers_index()));
+  if (held == nullptr) {
+    held = new IssuersOfStore;  // the store's
+    RR_CHECK(X509_STORE_set_ex_data(believed, issuers_index(), held) == 1);
+  }
+  const std::scoped_lock lock(held->mutex);
+  held->issuers = std::move(issuers);
+}
+
+std::shared_ptr<const Issuers> issuers_of(const X509_STORE* believed) {
+  auto* const held =
+      static_cast<IssuersOfStore*>(X509_STORE_get_ex_data(believed, issuers_index()));
+  if (held == nullptr) return nullptr;
+  const std::scoped_lock lock(held->mutex);
+  return held->issuers;
+}
+
 Verdict judge_certificate(X509_STORE* believed, X509* certificate, STACK_OF(X509) * others,
                           const Parties& parties, const std::string& uri) {
   int revoked_depth = kNone;
@@ -159,7 +198,7 @@ Verdict judge_certificate(X509_STORE* believed, X509* certificate, STACK_OF(X509
   const bool is_chained = X509_verify_cert(chain.get()) == 1;
   (void)take_openssl_error();  // the chain has its own
   const STACK_OF(X509)* const all = X509_STORE_CTX_get0_chain(chain.get());
-  if (is_chained && revoked_depth == kNone) revoked_depth = revoked_among_issuers(believed, all);
+  if (is_chained && revoked_depth == kNone) revoked_depth = revoked_by_facts(believed, all);
   Verdict verdict{.fault = {}, .first_to_end = first_to_end(all)};
   if (!is_chained) {
     verdict.error = X509_STORE_CTX_get_error(chain.get());

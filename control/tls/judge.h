@@ -6,6 +6,7 @@
 
 #include <openssl/x509.h>
 
+#include <memory>
 #include <string>
 
 #include "control/tls/certificate.h"
@@ -44,6 +45,12 @@ struct Verdict {
     return error == X509_V_ERR_CA_KEY_TOO_SMALL || error == X509_V_ERR_CA_MD_TOO_WEAK;
   }
 };
+
+class Issuers;
+// The issuers and trust facts by which a store judges, besides its lists. Any thread may replace
+// them, once the store has had its first. A store without any returns null.
+void set_issuers(X509_STORE* believed, std::shared_ptr<const Issuers> issuers);
+std::shared_ptr<const Issuers> issuers_of(const X509_STORE* believed);
 
 // Judges a certificate of `uri`, which a node or a person may have. `believed` has the authorities,
 // of which none needs to be a root, and their revocation lists. `others`, which may be null, lead

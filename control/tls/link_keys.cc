@@ -5,9 +5,11 @@
 #include <cstring>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
+#include "asio/co_spawn.hpp"
+#include "asio/post.hpp"
+#include "control/base/rethrow.h"
+#include "control/core/summary.h"
 #include "control/tls/judge.h"
-#include "control/tls/peer_certificates.h"
 #include "dataplane/base/wipe.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
@@ -17,33 +19,42 @@
 namespace ringroad::control {
 namespace {
 
-constexpr Nanos kLookInterval = seconds(5);
-// A new revocation list ends links. It first has to reach a node that revokes itself, or leave one.
-constexpr Nanos kListPause = milliseconds(900);
 constexpr int kTurnsMax = 2;
+constexpr int kJudgedInATurnMax = 4;  // each takes a signature check for each link of its chain
+constexpr Nanos kStallReported = seconds(10);
+
+PeerCertificate copy_of(const PeerCertificate& peer) {
+  X509_up_ref(peer.own.get());
+  return {.own = Certificate(peer.own.get()),
+          .others = CertificateStack(
+              peer.others == nullptr ? nullptr : X509_chain_up_ref(peer.others.get()))};
+}
 
 }  // namespace
 
 void LinkKeys::set_config(const NodeConfig& config) {
   is_enabled_ = config.security.tls_enabled;
-  if (!is_enabled_) return;
   if (cluster_ != config.cluster_name || directory_ != config.security.tls_directory) {
     // Certificates name the cluster: all begins anew.
     agreements_.clear();
-    credentials_.reset();
-    files_seen_.clear();
-    in_file_.clear();
+    state_.credentials = nullptr;
+    state_.peers = nullptr;
   }
   cluster_ = config.cluster_name;
   self_ = config.local_node.node_id;
   directory_ = config.security.tls_directory;
   renewal_ = seconds(config.security.renew_keys_s);
+  if (std::exchange(is_configured_, true)) {
+    run([config](CertificateKeeper& keeper) { keeper.set_config(config, monotonic_now()); });
+  } else {
+    keeper_.set_config(config, monotonic_now());
+    take_up(keeper_.state(), keeper_.take_outbox());
+  }
+  if (!is_enabled_) return;
   std::erase_if(agreements_, [&](const auto& entry) {
     return std::ranges::none_of(
         config.cluster_nodes, [&](const PeerConfig& peer) { return peer.node_id == entry.first; });
   });
-  peers_file_ = peer_certificates_file(config.host.socket);
-  bool must_read = in_file_.empty();  // reading costs half a millisecond a certificate
   for (const PeerConfig& peer : config.cluster_nodes) {
     const TlsHandshake::Ends ends{cluster_, self_, peer.node_id, config.security.suite,
                                   config.security.post_quantum == PostQuantum::kRequired};
@@ -52,90 +63,99 @@ void LinkKeys::set_config(const NodeConfig& config) {
     if (!is_new) continue;
     protect_secret(&place->second, sizeof place->second);
     place->second.wait_for_turns();
-    place->second.set_credentials(credentials_);
-    must_read = must_read || in_file_.contains(peer.node_id);
+    place->second.set_credentials(state_.credentials);
   }
-  if (must_read) recall_peers();
-  renewer_.set_config(config);
-  revocations_.set_config(config);
-  next_look_ = {};
+  recall_peers();
 }
 
-// ---- whom the links' secrets were agreed on with ----
-
+// Gives agreements the certificates that an earlier control process has agreed on secrets with.
 void LinkKeys::recall_peers() {
-  for (auto& [node, certificate] : read_peer_certificates(peers_file_, cluster_)) {
-    in_file_.try_emplace(node, pem_of(certificate));
+  if (state_.peers == nullptr) return;
+  for (const auto& [node, certificate] : *state_.peers) {
     const auto found = agreements_.find(node);
     if (found == agreements_.end() || found->second.peer().own != nullptr) continue;
-    found->second.recall_peer(std::move(certificate));
-    // Else read_files() does it. The certificate may have been revoked since.
-    if (credentials_ != nullptr) found->second.renew_soon(monotonic_now());
+    found->second.recall_peer(copy_of(*certificate));
+    unjudged_.insert(node);  // the certificate may have been revoked since
   }
 }
 
-void LinkKeys::remember_peer(NodeId peer, const KeyAgreement& agreement) {
-  const std::string part = pem_of(agreement.peer());
-  if (std::exchange(in_file_[peer], part) == part) return;
-  const absl::Status status = write_peer_certificates(peers_file_, in_file_);
-  if (status.ok()) return;
-  log_.warning(
-      cat("peers' certificates are not kept for the next control process: ", message_of(status)));
+// ---- the certificate thread ----
+
+void LinkKeys::run(Task task, bool* pending) {
+  const std::weak_ptr<bool> is_alive = is_alive_;
+  const bool is_queued = thread_.run([this, is_alive, pending, task = std::move(task)] {
+    task(keeper_);
+    asio::post(loop_, [this, is_alive, pending, state = keeper_.state(),
+                       outbox = keeper_.take_outbox()]() mutable {
+      if (is_alive.expired() || is_stopped_) return;
+      if (pending != nullptr) *pending = false;
+      take_up(std::move(state), outbox);
+    });
+  });
+  if (pending != nullptr) *pending = is_queued;
 }
 
-// ---- the node's files ----
-
-void LinkKeys::look_at_files() {
-  read_files();
-  if (credentials_ != nullptr) renewer_.look(*credentials_);
-}
-
-void LinkKeys::read_files() {
-  const std::string seen =
-      stamp_of_files(directory_, {"ca.pem", "node.pem", "node.key", "crl.pem"});
-  if (seen == files_seen_) return;
-  files_seen_ = seen;
-  auto read = Credentials::read(directory_, cluster_, self_);
-  if (!read.ok()) {
-    fault_ = std::string(read.status().message());
-    if (absl::IsNotFound(read.status())) {
-      absl::StrAppend(&fault_, "; fix: ringroad cert create --cluster ", cluster_, " --nodes ",
-                      self_.value, " DIR, where DIR has the authority, then copy DIR/node-",
-                      self_.value, " to ", directory_);
+void LinkKeys::take_up(CertificateState state, const Outbox& outbox) {
+  for (const auto& line : outbox.lines) line(log_);
+  static_assert(kRenewalBytesMax <= host::kControlPayloadMax);
+  for (const auto& [peer, message] : outbox.messages) {
+    if (message.size() <= kRenewalBytesMax)
+      (void)channel_.send(peer, host::kSystemRenewal, message);
+  }
+  if (state.cluster != cluster_ || state.directory != directory_) return;  // an earlier task's
+  const bool is_news = state.judgement_version != state_.judgement_version ||
+                       state.credentials != state_.credentials;
+  const bool had_peers = state_.peers != nullptr;
+  state_ = std::move(state);
+  if (!had_peers) recall_peers();
+  if (is_news) {
+    for (auto& [peer, agreement] : agreements_) {
+      agreement.set_credentials(state_.credentials);
+      unjudged_.insert(peer);
     }
-    log_.error(fault_, {{"in force", credentials_ == nullptr ? "none" : "the files before"}});
-    return;
   }
-  fault_.clear();
-  const bool is_renewed = credentials_ != nullptr;
-  credentials_ = *std::move(read);
-  log_.info(is_renewed ? "certificate taken up" : "certificate read",
-            {{"directory", directory_},
-             {"valid_until", time_text(X509_get0_notAfter(credentials_->certificate()))}});
-  const Nanos now = monotonic_now();
-  for (auto& [peer, agreement] : agreements_) {
-    agreement.set_credentials(credentials_);
-    agreement.renew_soon(now);
+  if (!unjudged_.empty()) pump();
+}
+
+void LinkKeys::learn(TrustFacts more) {
+  unsent_.merge(more);
+  std::erase_if(unsent_, [this](const auto& fact) { return state_.trust->contains(fact.first); });
+  if (unsent_.empty() || is_learning_) return;
+  run([facts = unsent_](CertificateKeeper& keeper) { keeper.learn(facts, monotonic_now()); },
+      &is_learning_);
+  if (is_learning_) unsent_.clear();
+}
+
+absl::StatusOr<RemovalPlan> LinkKeys::plan_removal(NodeId node, bool keeps_access,
+                                                   bool revokes_people) const {
+  if (!is_enabled_) return RemovalPlan{};
+  if (state_.credentials == nullptr) return absl::FailedPreconditionError(state_.fault);
+  return control::plan_removal(*state_.credentials->issuers(), cluster_, node, keeps_access,
+                               revokes_people);
+}
+
+void LinkKeys::renew(CertificateKind kind, std::span<const NodeId> ask, Nanos now) {
+  if (!is_enabled_ || ask.empty() || is_renewing_[kind]) return;
+  std::vector<NodeId> nodes(ask.begin(), ask.end());
+  // Clients have to verify a gateway's chain, and some accept only a short one.
+  if (kind == CertificateKind::kGateway) {
+    std::ranges::stable_sort(nodes, {}, [this](NodeId node) { return issuer_ranks_[node]; });
   }
+  run([kind, nodes, now](CertificateKeeper& keeper) { keeper.renew(kind, nodes, now); },
+      &is_renewing_[kind]);
 }
 
 CertificateFacts LinkKeys::certificate() const {
-  if (!is_enabled_ || credentials_ == nullptr) return {};
-  CertificateFacts facts = credentials_->facts();
-  facts.fault = fault_;
-  facts.gateway_ends = renewer_.gateway().ends;
-  facts.has_gateway_ended = renewer_.gateway().has_ended;
+  if (credentials() == nullptr) return {};
+  CertificateFacts facts = state_.certificate;
+  const std::optional<Nanos> since = thread_.stalled_since();
+  if (since && monotonic_now() - *since > kStallReported) {
+    facts.warnings.push_back(
+        cat("it takes up no certificates or revocations, since its files do not respond; fix: "
+            "check the disk of ",
+            directory_));
+  }
   return facts;
-}
-
-// Warns once of each certificate that ends soon, or has ended.
-void LinkKeys::warn_of_files() {
-  CertificateFacts facts = certificate();
-  facts.fault.clear();  // read_files() has told it
-  std::vector<std::string> sentences = describe(facts, self_);
-  if (sentences == warned_of_) return;
-  warned_of_ = std::move(sentences);
-  for (const std::string& sentence : warned_of_) log_.warning(sentence);
 }
 
 // ---- between agreements and the dataplane ----
@@ -148,14 +168,17 @@ bool LinkKeys::on_message(NodeId from, std::uint32_t type, std::span<const std::
   const auto found = agreements_.find(from);
   if (!is_enabled_ || found == agreements_.end()) return true;
   const Nanos now = monotonic_now();
-  if (is_renewal && is_revocation_message(payload)) {
-    revocations_.on_message(from, payload, now);
-    if (revocations_.take_change()) next_look_ = now + kListPause;
-    return true;
-  }
   if (is_renewal) {
-    if (credentials_ != nullptr && renewer_.on_message(from, payload, *credentials_, now)) {
-      look_at_files();
+    // Peers send again. A stalled disk must leave room in the queue for what is not repeated.
+    if (now - thread_.stalled_since().value_or(now) > seconds(1)) return true;
+    Task task = [from,
+                 message = std::vector(payload.begin(), payload.end())](CertificateKeeper& keeper) {
+      keeper.on_message(from, message, monotonic_now());
+    };
+    if (purpose_of_renewal(payload) != Purpose::kIssuer || !is_renewal_request(payload)) {
+      run(std::move(task));
+    } else if (ask_voters_ && awaiting_voters_.insert(from).second) {
+      asio::co_spawn(loop_, pass_on_if_voter(from, std::move(task)), rethrow);
     }
     return true;
   }
@@ -168,22 +191,55 @@ bool LinkKeys::on_message(NodeId from, std::uint32_t type, std::span<const std::
   return true;
 }
 
+asio::awaitable<void> LinkKeys::pass_on_if_voter(NodeId from, Task task) {
+  const std::uint64_t voters = co_await ask_voters_();
+  awaiting_voters_.erase(from);
+  if (has_node(voters, from) && !is_stopped_) run(std::move(task));
+}
+
 void LinkKeys::tick(const NodeTable& table, Nanos now) {
-  if (!is_enabled_) return;
-  revocations_.tick(now);
-  if (revocations_.take_change()) next_look_ = now + kListPause;
-  if (now >= next_look_) {
-    next_look_ = now + kLookInterval;
-    look_at_files();
-    warn_of_files();
+  standing_.is_attached = channel_.is_attached();
+  if (!is_ticking_) {
+    run([standing =
+             standing_](CertificateKeeper& keeper) { keeper.tick(standing, monotonic_now()); },
+        &is_ticking_);
   }
-  if (credentials_ != nullptr && renewer_.tick(*credentials_, table, now)) look_at_files();
+  learn({});
+  if (!is_enabled_) return;
+  issuer_ranks_[self_] = state_.issuer_rank;
+  for (const auto& [peer, agreement] : agreements_)
+    issuer_ranks_[peer] = table.at(peer).record.issuer;
+  renew_what_is_due(table, now);
   pump();
 }
 
+void LinkKeys::renew_what_is_due(const NodeTable& table, Nanos now) {
+  const RenewalFacts due = renewal_facts();
+  std::vector<NodeId> ask;
+  if (due.can_issue) ask.push_back(self_);
+  for (const auto& [peer, agreement] : agreements_) {
+    const NodeEntry& entry = table.at(peer);
+    if (entry.link_up && entry.is_fresh(now) && entry.record.can_issue()) ask.push_back(peer);
+  }
+  std::ranges::stable_sort(ask, {}, [this](NodeId node) { return issuer_ranks_[node]; });
+  const auto& own = table.at(self_).record.summary;
+  const bool is_voter = own && (own->consensus == ConsensusPart::kFollower ||
+                                own->consensus == ConsensusPart::kLeader);
+  if (due.is_node_due) renew(CertificateKind::kNode, ask, now);
+  if (due.lacks_issuer_key && is_voter) renew(CertificateKind::kIssuer, ask, now);
+  if (due.is_gateway_due) renew(CertificateKind::kGateway, ask, now);
+}
+
+// A few in each turn of the loop. A revoked peer's secrets end, and the others are renewed.
+void LinkKeys::judge_some_peers(Nanos now) {
+  for (int i = 0; i < kJudgedInATurnMax && !unjudged_.empty(); ++i) {
+    const auto found = agreements_.find(unjudged_.extract(unjudged_.begin()).value());
+    if (found != agreements_.end()) found->second.renew_soon(now);
+  }
+}
+
 void LinkKeys::on_attached() {
-  const Nanos now = monotonic_now();
-  for (auto& [peer, agreement] : agreements_) agreement.renew_soon(now);
+  for (const auto& [peer, agreement] : agreements_) unjudged_.insert(peer);
   pump();
 }
 
@@ -200,8 +256,13 @@ Nanos LinkKeys::pump_one(NodeId peer, KeyAgreement& agreement, Nanos now) {
     agreement.on_secrets_ended();
   }
   if (agreement.agreed()) {
-    remember_peer(peer, agreement);
-    if (install(peer, *agreement.agreed())) (void)agreement.take_agreed();
+    if (install(peer, *agreement.agreed())) {
+      const auto shown = std::make_shared<const PeerCertificate>(copy_of(agreement.peer()));
+      run([peer, shown](CertificateKeeper& keeper) {
+        keeper.remember_peer(peer, shown, monotonic_now());
+      });
+      (void)agreement.take_agreed();
+    }
   }
   for (auto frame = agreement.poll_frame(now); !frame.empty(); frame = agreement.poll_frame(now)) {
     // If it finds no room, a frame with bytes is sent again later.
@@ -211,7 +272,7 @@ Nanos LinkKeys::pump_one(NodeId peer, KeyAgreement& agreement, Nanos now) {
   counts_.failed += agreement.take_failed_count();
   for (auto agreed = agreement.take_agreed_count(); agreed > 0; --agreed) {
     ++counts_.agreed;
-    revocations_.on_handshake(peer);
+    run([peer](CertificateKeeper& keeper) { keeper.on_handshake(peer); });
     on_handshake_(peer, "");
   }
   std::string& told = told_[peer];
@@ -246,7 +307,9 @@ Nanos LinkKeys::give_turns(Nanos now) {
 void LinkKeys::pump(NodeId only) {
   if (!channel_.is_attached()) return;  // on_attached() goes on
   const Nanos now = monotonic_now();
-  Nanos next = kNever;
+  if (!unjudged_.empty()) only = kNoNode;
+  judge_some_peers(now);
+  Nanos next = unjudged_.empty() ? kNever : now;
   for (auto& [peer, agreement] : agreements_) {
     if (only == kNoNode || peer == only) next = std::min(next, pump_one(peer, agreement, now));
   }
@@ -291,7 +354,7 @@ std::map<NodeId, std::string> LinkKeys::problems() const {
   std::map<NodeId, std::string> all;
   if (!is_enabled_) return all;
   for (const auto& [peer, agreement] : agreements_) {
-    const std::string& problem = credentials_ == nullptr ? fault_ : agreement.problem();
+    const std::string& problem = state_.credentials == nullptr ? state_.fault : agreement.problem();
     if (!problem.empty()) all[peer] = problem;
   }
   return all;

@@ -23,7 +23,7 @@
 
 namespace ringroad::control {
 
-inline constexpr std::size_t kListBytesMax = std::size_t{512} * 1024;  // about 13,000 entries
+inline constexpr std::size_t kListBytesMax = std::size_t{4} << 20;  // about 100,000 entries
 
 bool is_revocation_message(std::span<const std::byte> message);
 std::vector<std::byte> make_revoke_request(NodeId node);

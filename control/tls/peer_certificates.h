@@ -4,12 +4,15 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "control/tls/certificate.h"
 
 namespace ringroad::control {
+
+using SharedPeers = std::map<NodeId, std::shared_ptr<const PeerCertificate>>;
 
 // "node-1.sock" gives "node-1-peers.pem".
 std::string peer_certificates_file(std::string_view host_socket);

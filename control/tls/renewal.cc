@@ -57,7 +57,7 @@ absl::Status check_not_revoked(const AuthorityFolder& authority, NodeId node, X5
     return absl::PermissionDeniedError(absl::StrCat("the certificate of node ", node.value,
                                                     " was revoked, or is from another authority"));
   }
-  const auto is_revoked = authority.has_revoked(node);
+  const auto is_revoked = authority.has_revoked(node, shown);
   if (!is_revoked.value_or(false)) return is_revoked.status();
   return absl::PermissionDeniedError(
       absl::StrCat("a certificate of node ", node.value,
@@ -143,13 +143,13 @@ absl::StatusOr<Identity> RenewalRequester::take_answer(NodeId from,
 // ---- who answers ----
 
 std::vector<std::byte> RenewalIssuer::answer(NodeId from, std::span<const std::byte> message,
-                                             Nanos now, X509* shown) {
+                                             Nanos now, X509* shown, SharedFacts facts) {
   const auto purpose = purpose_of_renewal(message);
   if (!purpose || !is_renewal_request(message)) return {};
   Nanos& next = next_[{from, *purpose}];
   if (now < next) return {};
   next = now + kRenewalInterval;
-  const auto made = certify(*purpose, from, shown, message.subspan(1));
+  const auto made = certify(*purpose, from, shown, message.subspan(1), std::move(facts));
   std::string fault(made.status().message());
   if (made.ok()) {
     const std::vector<std::byte> answer =
@@ -162,13 +162,14 @@ std::vector<std::byte> RenewalIssuer::answer(NodeId from, std::span<const std::b
 }
 
 absl::StatusOr<Certificate> RenewalIssuer::certify(Purpose purpose, NodeId node, X509* shown,
-                                                   std::span<const std::byte> request) const {
+                                                   std::span<const std::byte> request,
+                                                   SharedFacts facts) const {
   const std::string uri = uri_for(purpose, cluster_, node);
   const auto hosts =
       purpose == Purpose::kGateway ? take_hosts(request) : std::vector<std::string>{};
   const auto key = requested_key(request, uri);
   if (!key.ok()) return key.status();
-  auto authority = AuthorityFolder::open_for_node(directory_, node_directory_);
+  auto authority = AuthorityFolder::open_for_node(directory_, node_directory_, std::move(facts));
   if (!authority.ok()) return authority.status();
   if (auto status = check_not_revoked(*authority, node, shown); !status.ok()) return status;
   if (authority->is_issuer()) {
@@ -177,6 +178,8 @@ absl::StatusOr<Certificate> RenewalIssuer::certify(Purpose purpose, NodeId node,
           kSignedInADayMax, " certificates were signed for it today; fix: check its clock"));
     }
     authority->sign_for_holder_of(authority->issuers().chain_of(shown));
+  } else if (shown != nullptr) {
+    authority->sign_for_holder_of({&shown, 1});
   }
   const auto is_wildcard = [](const std::string& host) { return host.find('*') != host.npos; };
   if (purpose == Purpose::kGateway &&

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "control/tls/issuing.h"
+#include "control/tls/trust_file.h"
 
 namespace ringroad::control {
 
@@ -86,15 +87,15 @@ class RenewalIssuer {
 
   // The answer to a node; empty when it asks too often. A node gets a certificate for itself only,
   // and none while one that it has is revoked. `shown` is the one that it uses, or null. The caller
-  // decides whether the node may become an issuer.
+  // decides whether the node may become an issuer. For `facts`, see facts_for().
   std::vector<std::byte> answer(NodeId from, std::span<const std::byte> message, Nanos now,
-                                X509* shown = nullptr);
+                                X509* shown = nullptr, SharedFacts facts = nullptr);
   // The next request of that node is answered at once.
   void forget(NodeId node, Purpose purpose) { next_.erase({node, purpose}); }
 
  private:
   absl::StatusOr<Certificate> certify(Purpose purpose, NodeId node, X509* shown,
-                                      std::span<const std::byte> request) const;
+                                      std::span<const std::byte> request, SharedFacts facts) const;
 
   const std::string directory_, cluster_, node_directory_;
   std::map<std::pair<NodeId, Purpose>, Nanos> next_;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
-#include <tuple>
 
 #include "control/tls/issuers.h"
 #include "control/tls/issuing.h"
@@ -11,34 +10,6 @@
 
 namespace ringroad::control {
 namespace {
-
-std::vector<Certificate> authorities_in(const std::string& directory, const std::string& name) {
-  std::vector<Certificate> authorities;
-  for (const std::string& path : {directory + "/ca.pem", directory + "/" + name + ".pem"}) {
-    auto all = read_certificates(path);
-    if (!all.ok()) continue;  // Credentials::read() reports it
-    for (Certificate& one : *all) {
-      if (is_authority(one.get())) authorities.push_back(std::move(one));
-    }
-  }
-  return authorities;
-}
-
-// Null: none of them has signed it.
-X509* signer_of(X509_CRL* list, const std::vector<Certificate>& authorities) {
-  for (const Certificate& one : authorities) {
-    if (has_signed_list(one.get(), list)) return one.get();
-  }
-  return nullptr;
-}
-
-// Dates have a resolution of a second, so two lists may have the same one.
-auto rank_of(X509_CRL* list) {
-  const ASN1_TIME* const next = X509_CRL_get0_nextUpdate(list);
-  return std::tuple(unix_seconds(X509_CRL_get0_lastUpdate(list)),
-                    sk_X509_REVOKED_num(X509_CRL_get_REVOKED(list)),
-                    next == nullptr ? 0 : unix_seconds(next));
-}
 
 void drop_lists_of_revoked(std::vector<X509_CRL*>& lists,
                            const std::vector<Certificate>& authorities) {
@@ -82,6 +53,25 @@ std::string describe_root(const X509* root) {
 
 }  // namespace
 
+std::vector<Certificate> authorities_in(const std::string& directory, const std::string& name) {
+  std::vector<Certificate> authorities;
+  for (const std::string& path : {directory + "/ca.pem", directory + "/" + name + ".pem"}) {
+    auto all = read_certificates(path);
+    if (!all.ok()) continue;  // Credentials::read() reports it
+    for (Certificate& one : *all) {
+      if (is_authority(one.get())) authorities.push_back(std::move(one));
+    }
+  }
+  return authorities;
+}
+
+X509* signer_of(X509_CRL* list, const std::vector<Certificate>& authorities) {
+  for (const Certificate& one : authorities) {
+    if (has_signed_list(one.get(), list)) return one.get();
+  }
+  return nullptr;
+}
+
 bool has_signed_list(X509* authority, X509_CRL* list) {
   const bool is_signed =
       X509_NAME_cmp(X509_CRL_get_issuer(list), X509_get_subject_name(authority)) == 0 &&
@@ -96,8 +86,14 @@ bool has_entries_of(X509_CRL* list, X509_CRL* other) {
   });
 }
 
+bool is_later(const X509_CRL* list, const X509_CRL* other) {
+  const std::uint64_t number = number_of_list(list), other_number = number_of_list(other);
+  if (number != 0 && other_number != 0) return number > other_number;
+  return ASN1_TIME_compare(X509_CRL_get0_lastUpdate(list), X509_CRL_get0_lastUpdate(other)) > 0;
+}
+
 bool supersedes(X509_CRL* list, X509_CRL* other) {
-  return rank_of(list) > rank_of(other) && has_entries_of(list, other);
+  return has_entries_of(list, other) && (is_later(list, other) || !has_entries_of(other, list));
 }
 
 absl::StatusOr<RevocationLists> read_lists(const std::string& directory, const std::string& name) {
@@ -115,13 +111,16 @@ void drop_foreign_lists(RevocationLists& lists, const std::string& directory,
   });
 }
 
-absl::StatusOr<bool> install_lists(const std::string& directory, const RevocationLists& lists) {
+absl::StatusOr<bool> install_lists(const std::string& directory, const RevocationLists& lists,
+                                   SharedFacts facts) {
+  const auto known = facts_for(directory, std::move(facts));
+  if (!known.ok()) return known.status();
   const auto before = read_lists(directory);
   if (!before.ok()) return before.status();
   const std::vector<Certificate> authorities = authorities_in(directory, "node");
   std::vector<X509_CRL*> kept;
   for (const RevocationList& list : *before) kept.push_back(list.get());
-  Issuers issuers;
+  Issuers issuers(*known);
   for (const Certificate& one : authorities) issuers.add(one.get());
   for (X509_CRL* const list : kept) issuers.add(list);
   bool has_changed = false;
@@ -139,6 +138,10 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
   drop_lists_of_revoked(kept, authorities);
   std::string text;
   for (X509_CRL* const list : kept) text += pem_of(list);
+  if (text.size() > kListFileBytesMax) {
+    return absl::ResourceExhaustedError(
+        directory + "/crl.pem: the lists would be too long to read; fix: replace the authority");
+  }
   absl::Status status = keep_link(directory);
   if (status.ok()) status = replace_files({{directory + "/crl.pem", text, 0644}});
   if (!status.ok()) return status;
@@ -200,12 +203,12 @@ RevocationLists decode_lists(std::span<const std::byte> bytes, std::vector<Certi
   RevocationLists lists;
   const auto* at = reinterpret_cast<const unsigned char*>(bytes.data());
   const unsigned char* const end = at + bytes.size();
-  while (at < end && lists.size() < kListsMax) {
+  while (at < end) {
     RevocationList list(d2i_X509_CRL(nullptr, &at, end - at));
     if (list == nullptr) break;
     lists.push_back(std::move(list));
   }
-  while (issuers != nullptr && at < end && issuers->size() < kIssuersMax) {
+  while (issuers != nullptr && at < end) {
     Certificate issuer(d2i_X509(nullptr, &at, end - at));
     if (issuer == nullptr) break;
     issuers->push_back(std::move(issuer));

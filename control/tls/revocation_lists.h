@@ -10,15 +10,22 @@
 #include <vector>
 
 #include "control/tls/certificate.h"
+#include "control/tls/trust_file.h"
 
 namespace ringroad::control {
 
 using RevocationLists = std::vector<RevocationList>;
 
+// The authorities in the directory's ca.pem and NAME.pem.
+std::vector<Certificate> authorities_in(const std::string& directory, const std::string& name);
+// Null: none of them has signed it.
+X509* signer_of(X509_CRL* list, const std::vector<Certificate>& authorities);
 bool has_signed_list(X509* authority, X509_CRL* list);
 // Whether `list` has all entries of `other`, apart from the issued marks of ended certificates.
 bool has_entries_of(X509_CRL* list, X509_CRL* other);
-// Whether `list` has all entries of `other`, is not older, and adds something to it.
+// By their CRL numbers, or by their dates if one has no number.
+bool is_later(const X509_CRL* list, const X509_CRL* other);
+// Whether `list` has all entries of `other`, and is later or has more.
 bool supersedes(X509_CRL* list, X509_CRL* other);
 
 // A crl.pem that is a symbolic link belongs to whatever updates its target, such as a kubelet.
@@ -34,7 +41,8 @@ void drop_foreign_lists(RevocationLists& lists, const std::string& directory,
 // Writes each of `lists` into the directory's crl.pem if it is from an authority of that node, and
 // supersedes what the file has from that authority. The list of a revoked issuer is refused, and
 // removed once others have its revocations. Returns whether the file has changed.
-absl::StatusOr<bool> install_lists(const std::string& directory, const RevocationLists& lists);
+absl::StatusOr<bool> install_lists(const std::string& directory, const RevocationLists& lists,
+                                   SharedFacts facts = nullptr);
 
 // The roots that the directory's node trusts besides those whose `lists` revoke one of `numbers`,
 // each as "NAME, valid until DATE". A revocation does not cover what they have signed. Empty also
@@ -50,10 +58,8 @@ inline constexpr char kOtherRootsFix[] =
 // In DER, one after the other: the lists, then the issuers. Equal sets give equal bytes.
 std::vector<std::byte> encode_lists(const RevocationLists& lists,
                                     std::span<const Certificate> issuers = {});
-// Stops at the first damaged item, and after kListsMax lists or kIssuersMax issuers. `issuers` may
-// be null.
+// Stops at the first damaged item. `issuers` may be null.
 RevocationLists decode_lists(std::span<const std::byte> bytes,
                              std::vector<Certificate>* issuers = nullptr);
-inline constexpr std::size_t kListsMax = 128, kIssuersMax = 512;
 
 }  // namespace ringroad::control

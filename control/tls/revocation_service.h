@@ -1,20 +1,21 @@
-// Keeps a node's crl.pem current, so that a revocation holds on all nodes.
+// Keeps a node's trust facts and its crl.pem current, so that a revocation holds on all nodes.
+// Invariant: the facts only grow.
 //
 // Each node gives its lists to each peer after a change, and after each handshake. So a node that
 // was off gets them from any other, and likewise the issuers. A node that can issue also revokes
 // nodes on request, installs the authority's list, and signs that again before it is out of date.
 //
-// The event loop's.
+// The certificate thread's, apart from the free functions.
 #pragma once
 
+#include <memory>
 #include <span>
 #include <string>
-#include <utility>
 #include <vector>
 
-#include "control/base/log.h"
-#include "control/process/dataplane_channel.h"
 #include "control/tls/list_exchange.h"
+#include "control/tls/outbox.h"
+#include "control/tls/peer_certificates.h"
 #include "control/tls/revocation_lists.h"
 #include "dataplane/config/config.h"
 
@@ -32,33 +33,50 @@ absl::StatusOr<std::vector<std::string>> revoke_as_issuer(const NodeConfig& conf
 
 class RevocationService {
  public:
-  // Both outlive it.
-  RevocationService(DataplaneChannel& channel, Log& log) : channel_(channel), log_(log) {}
+  explicit RevocationService(Outbox& outbox) : outbox_(outbox) {}
 
-  void set_config(const NodeConfig& config);
-  // Once a second.
-  void tick(Nanos now);
-  void on_message(NodeId from, std::span<const std::byte> message, Nanos now);
+  void set_config(const NodeConfig& config) { config_ = config; }
+  void set_standing(const Standing& standing) { standing_ = standing; }
+  // The next refresh() records these certificates, so that any node can revoke them later.
+  void note_peers(std::shared_ptr<const SharedPeers> peers);
+  // Takes up changed files. It is quick if there are none.
+  void refresh(Nanos now);
+  // Sends the lists to the peers that lack them.
+  void send_lists(Nanos now);
+  // Returns whether the message may have brought news.
+  bool on_message(NodeId from, std::span<const std::byte> message);
   void on_handshake(NodeId peer) { exchange_.on_handshake(peer); }
-  // Whether it has written crl.pem or ca.pem since the last call.
-  bool take_change() { return std::exchange(has_changed_, false); }
+  // Takes these facts as true.
+  void learn(TrustFacts more, Nanos now);
+
+  // The pointer changes when the facts do.
+  const SharedFacts& facts() const { return facts_; }
+  // Sentences for CertificateFacts::warnings.
+  std::vector<std::string> warnings() const;
 
  private:
   std::string files_seen() const;
-  void refresh(Nanos now);
+  void add_facts(absl::FunctionRef<void(TrustFacts&)> add);
+  void refresh_lists(const std::string& directory);
+  void record_nodes();
+  void store_facts();
+  void install_recorded_issuers();
   absl::Status update_from_authority(const RevocationLists& others);
   absl::Status install(const RevocationLists& lists, std::span<const Certificate> issuers = {});
   void on_request(NodeId from, NodeId node);
   bool check(const absl::Status& status);
-  void send(NodeId peer, std::span<const std::byte> message);
 
-  DataplaneChannel& channel_;
-  Log& log_;
+  Outbox& outbox_;
   NodeConfig config_;
+  Standing standing_;
   ListExchange exchange_;
+  SharedFacts facts_ = std::make_shared<const TrustFacts>();
+  std::size_t stored_count_ = 0;  // of the facts in the files
+  absl::Status storing_;          // why the files lack facts
+  std::size_t list_bytes_ = 0;
+  std::shared_ptr<const SharedPeers> new_peers_;
   std::string files_seen_;
   Nanos next_refresh_{};
-  bool has_changed_ = false;
   std::string fault_;          // the latest one in the log
   std::uint64_t overdue_ = 0;  // the peers that the log has named
 };

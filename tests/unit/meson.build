@@ -155,7 +155,7 @@ unit_programs = {
     'dependencies': [control_dep, cli_dep, delivery_dep, dpdk_dep],
     'tests': {
       'control-parts': ['control', ['audit', 'configuration', 'cores', 'log', 'registry_calls',
-        'cluster_impact', 'remote', 'renewer', 'rpc']],
+        'cluster_impact', 'remote', 'certificate_keeper', 'rpc']],
       'control-process': ['control', ['process', 'process_audit', 'process_capture',
         'process_config', 'process_problems', 'process_trace']],
     },

@@ -35,12 +35,6 @@ printf '%s\n' '127.0.0.1 localhost guest' '10.99.0.1 host1' '10.99.0.2 host2' >e
 rm -f etc/systemd/system/timers.target.wants/*
 # On a busy host, udev needs more than the default 90 s to find the interface.
 printf '%s\n' '[Manager]' DefaultDeviceTimeoutSec=600 >>etc/systemd/system.conf
-# On a busy host, one turn of a node's event loop can outlast the units' watchdog of 10 s.
-# The overrides are outside /etc, where the scenarios check that nothing of a cluster is left.
-for unit in usr/local/lib/systemd/system/ringroad-{control,dataplane}@.service; do
-  mkdir -p "$unit.d"
-  printf '%s\n' '[Service]' WatchdogSec=60 >"$unit.d/emulated.conf"
-done
 # The kernel's command line sets ADDRESS.
 cat >etc/systemd/system/management.service <<'UNIT'
 [Unit]

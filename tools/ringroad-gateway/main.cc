@@ -74,7 +74,7 @@ class Files {
 
  private:
   std::string stamp() const {
-    std::vector<std::string> paths = Door::files_of(config.gateway);
+    std::vector<std::string> paths = Door::files_of(config);
     paths.push_back(path_);
     std::string text;
     for (const std::string& path : paths) {

@@ -14,6 +14,7 @@ import sys
 from session import Session, harness
 from upkeep_test import read
 from harness import hold_port, wait
+from local_cluster import programs
 from local_cluster.programs import CLI
 
 
@@ -165,6 +166,57 @@ def test_a_new_machine_joins_by_a_token_that_is_good_once(scene):
         assert shown["node_id"] == 1, shown
         said = refusal(session, "cert", "join", token, scene.path("another"), code=7)
         assert "this token is used" in said and not os.listdir(scene.path("another")), said
+
+
+def greet_gateway(port, folder):
+    """A connection of the client with that identity, and the gateway's answer to its ping."""
+    context = ssl.create_default_context(cafile=f"{folder}/ca.pem")
+    context.load_cert_chain(f"{folder}/carl.pem", f"{folder}/carl.key")
+    plain = socket.create_connection(("127.0.0.1", port), timeout=30)
+    with plain.makefile("rb") as lines:
+        assert lines.readline().startswith(b"INFO")
+    with context.wrap_socket(plain, server_hostname="127.0.0.1") as secure:
+        secure.sendall(b'CONNECT {"verbose": false}\r\nPING\r\n')
+        lines = secure.makefile("rb")
+    return lines, lines.readline()
+
+
+def test_gateways_and_remote_access_refuse_the_revoked_whatever_a_later_list_says(scene):
+    with Session(scene) as session:
+        otto, carl = identity(session, "operator", "otto"), identity(session, "client", "carl")
+        held, port = harness.hold_port()
+        scene.at_end.enter_context(held)
+        gateway = {"listen": f"127.0.0.1:{port}",
+                   "tls": {"directory": identity(session, "gateway", "127.0.0.1")}}
+        session.edit(1, lambda config: dict(config, gateway=gateway))
+        there = ("node", "show", "--node", listen(session), "--identity", otto)
+        serving = scene.start("gateway", *programs.node(
+            scene.build, programs.GATEWAY, session.path("node-1.json")))
+        serving.wait_for("ready")
+        session.cli(*there)
+        connected, answer = greet_gateway(port, carl)
+        assert answer == b"PONG\r\n", answer
+
+        current, earlier = scene.path("current/ca"), scene.path("earlier/ca")
+        for copy in current, earlier:
+            shutil.copytree(session.path("tls/ca"), copy)
+        for revoked in f"{otto}/otto.pem", f"{carl}/carl.pem":
+            session.cli("cert", "revoke", revoked, "--ca", current)
+        shutil.copy(f"{current}/crl.pem", session.path("tls/node-2/crl.pem"))
+        with connected:
+            assert any(b"Authentication Revoked" in line for line in connected)
+
+        session.cli("cert", "revoke", "--ca", earlier)
+        shutil.copy(f"{earlier}/crl.pem", session.path("tls/node-1/crl.pem"))
+        session.succeed("restart", 1, "control")  # so it has surely read that list
+        port_said = re.findall(r'"remote access" listen=(\S+)', session.said("node-1-control"))[-1]
+        said = refusal(session, "node", "show", "--node", port_said, "--identity", otto, code=7)
+        assert "was revoked" in said, said
+        connected, answer = greet_gateway(port, carl)
+        connected.close()
+        assert b"Authorization Violation" in answer, answer
+        serving.kill()
+        session.edit(1, lambda config: dict(config, gateway={}))
 
 
 def test_registry_and_members_are_looked_at_by_viewers_and_changed_by_operators(scene):

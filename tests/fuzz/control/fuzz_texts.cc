@@ -6,6 +6,7 @@
 #include "control/core/trace_message.h"
 #include "control/http/http_visit.h"
 #include "control/tls/remote_peer.h"
+#include "control/tls/trust_file.h"
 #include "dataplane/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -15,6 +16,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::span<const std::byte> bytes = std::as_bytes(std::span(text));
   (void)parse_http_request(text);
   RR_CHECK(!parse_uri(text) || text.starts_with("spiffe://"));
+  RR_CHECK(parse_trust(print_trust(parse_trust(text))) == parse_trust(text));
   (void)read_audit_record(text);
   if (const auto trace = decode_trace_message(bytes)) {
     const auto again = decode_trace_message(encode(*trace));

@@ -68,14 +68,19 @@ class RemoteTest : public ::testing::Test {
         loop_, RpcServer::Options{.socket = directory_ / "control.sock", .group = "", .limits = {}},
         interface_, handler_, log_);
     ASSERT_TRUE(server_->start().ok());
-    listener_ =
-        std::make_unique<RemoteListener>(loop_,
-                                         RemoteListener::Options{.listen = listen_,
-                                                                 .cluster = kCluster,
-                                                                 .node = NodeId{1},
-                                                                 .directory = directory_ / "node",
-                                                                 .patience = patience},
-                                         *server_, log_);
+    listener_ = std::make_unique<RemoteListener>(
+        loop_,
+        RemoteListener::Options{.listen = listen_,
+                                .cluster = kCluster,
+                                .node = NodeId{1},
+                                .credentials =
+                                    [this] {
+                                      return Credentials::read(directory_ / "node", kCluster,
+                                                               NodeId{1})
+                                          .value_or(nullptr);
+                                    },
+                                .patience = patience},
+        *server_, log_);
     if (taken_) {
       EXPECT_FALSE(listener_->start().ok());
       taken_.reset();

@@ -307,7 +307,7 @@ TEST_P(ReplacedVoters, AdmitNewMachinesInAnyOrderOfTheIssuers) { replace_voters(
 
 INSTANTIATE_TEST_SUITE_P(Seeds, ReplacedVoters, ::testing::Range(0U, 6U));
 
-TEST_F(VoterIssuers, NoMoreIssuersAreMadeThanPeersTake) {
+TEST_F(VoterIssuers, NoMoreIssuersAreMadeThanTheLimit) {
   const PrivateKey key = make_key("many voters").value();
   const AuthorityFolder first = authority(1);
   const Identity root{certificate_in(first.authority_pem()),

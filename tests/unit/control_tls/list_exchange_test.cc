@@ -77,6 +77,12 @@ TEST_F(ListTransfer, NamesAPeerThatDoesNotTakeTheListsAndTriesOn) {
   EXPECT_FALSE(one_.is_overdue(kTwo));
 }
 
+TEST_F(ListTransfer, CarriesMegabytes) {
+  one_.set_lists(bytes_of_size(2 << 20));
+  run();
+  EXPECT_EQ(installed_.size(), 1U);
+}
+
 TEST(RevokeRequest, NamesANodeOrNothing) {
   EXPECT_EQ(read_revoke_request(make_revoke_request(NodeId{64})), NodeId{64});
   EXPECT_EQ(read_revoke_request(make_revoke_request(NodeId{65})), kNoNode);
@@ -113,6 +119,21 @@ TEST_F(ListFiles, AListCountsOnlyIfTheAuthoritySignedItAndItLosesNoEntry) {
   EXPECT_FALSE(install(list_by(authority_, {"0A", "0C", "0D"})));
   EXPECT_THAT(listed(), ::testing::UnorderedElementsAre("0A", "0B"));
   EXPECT_EQ(read_lists(directory_.path())->size(), 1U);
+}
+
+TEST_F(ListFiles, ListsAreNumberedAndTheHigherNumberIsTheLaterOne) {
+  const RevocationLists first = list_by(authority_, {"0A"});
+  const RevocationList second = revoke_serials(authority_, first[0].get(), {}, 1).value();
+  EXPECT_GT(number_of_list(first[0].get()), 0U);
+  EXPECT_GT(number_of_list(second.get()), number_of_list(first[0].get()));
+  EXPECT_TRUE(supersedes(second.get(), first[0].get()));
+  EXPECT_FALSE(supersedes(first[0].get(), second.get()));
+}
+
+TEST_F(ListFiles, AnyNumberOfListsIsDecoded) {
+  RevocationLists lists;
+  for (int i = 0; i < 200; ++i) lists.push_back(revoke_serials(authority_, nullptr, {}).value());
+  EXPECT_EQ(decode_lists(encode_lists(lists)).size(), 200U);
 }
 
 TEST_F(ListFiles, AnAuthorityFromABackupTakesOverEntriesAndRevokesWhatItHasNoRecordOf) {

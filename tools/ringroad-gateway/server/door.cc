@@ -2,6 +2,7 @@
 
 #include "absl/strings/ascii.h"
 #include "control/tls/judge.h"
+#include "control/tls/trust_sources.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 
@@ -12,11 +13,14 @@ constexpr std::size_t kTokensBytesMax = 16 << 20;
 
 }  // namespace
 
-std::vector<std::string> Door::files_of(const GatewayConfig& config) {
-  std::vector<std::string> files = {config.tokens_file};
+std::vector<std::string> Door::files_of(const NodeConfig& config) {
+  std::vector<std::string> files = {config.gateway.tokens_file};
+  if (!config.gateway.tls_enabled) return files;
   for (const char* const name : {"ca.pem", "crl.pem", "gateway.pem", "gateway.key"}) {
-    files.push_back(cat(config.tls_directory, "/", name));
+    files.push_back(cat(config.gateway.tls_directory, "/", name));
   }
+  files.push_back(config.security.tls_directory + "/crl.pem");
+  for (std::string& file : control::trust_files_of(config)) files.push_back(std::move(file));
   return files;
 }
 
@@ -38,7 +42,13 @@ absl::StatusOr<std::shared_ptr<const Door>> Door::read(const NodeConfig& config)
   door->admits_anybody_ = gateway.anonymous;
   door->rights_ = std::make_shared<Rights>(config.rights);
   if (gateway.tls_enabled) {
-    if (const absl::Status status = door->read_tls(gateway.tls_directory); !status.ok()) {
+    const auto facts = control::read_node_facts(config);
+    if (!facts.ok()) {
+      return absl::InvalidArgumentError(
+          cat("/security/tls/directory: ", message_of(facts.status()),
+              "\n  fix: let the gateway's user read that file, which has the revocations"));
+    }
+    if (const absl::Status status = door->read_tls(gateway.tls_directory, *facts); !status.ok()) {
       return absl::InvalidArgumentError(
           cat("/gateway/tls/directory: ", message_of(status),
               "\n  fix: the directory that ringroad cert create --gateway HOSTS makes"));
@@ -52,7 +62,7 @@ absl::StatusOr<std::shared_ptr<const Door>> Door::read(const NodeConfig& config)
   return std::shared_ptr<const Door>(std::move(door));
 }
 
-absl::Status Door::read_tls(const std::string& directory) {
+absl::Status Door::read_tls(const std::string& directory, control::SharedFacts facts) {
   auto made = control::make_tls_context();
   if (!made.ok()) return made.status();
   SSL_CTX* const context = made->get();
@@ -66,7 +76,8 @@ absl::Status Door::read_tls(const std::string& directory) {
       !status.ok()) {
     return status;
   }
-  if (const auto lists = control::believe(context, directory); !lists.ok()) return lists.status();
+  if (const auto lists = control::believe(context, directory, std::move(facts)); !lists.ok())
+    return lists.status();
   // The handshake proves that the client has the key. judge() looks at the certificate.
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
   SSL_CTX_set_cert_verify_callback(context, [](X509_STORE_CTX*, void*) { return 1; }, nullptr);

@@ -18,7 +18,7 @@ class Door {
   // An error names file, fault and mend.
   static absl::StatusOr<std::shared_ptr<const Door>> read(const NodeConfig& config);
   // The files that it reads.
-  static std::vector<std::string> files_of(const GatewayConfig& config);
+  static std::vector<std::string> files_of(const NodeConfig& config);
   // Whether the tokens file is empty or ends within a line, as it does while it is being written.
   static bool has_unfinished_tokens(const GatewayConfig& config);
 
@@ -35,7 +35,7 @@ class Door {
 
  private:
   Door() = default;
-  absl::Status read_tls(const std::string& directory);
+  absl::Status read_tls(const std::string& directory, control::SharedFacts facts);
   absl::Status read_tokens(const std::string& path);
   absl::StatusOr<std::string> name_of(SSL* tls, const std::string& token_hash) const;
 

@@ -103,7 +103,7 @@ absl::Status write_believed(const std::string& place, const AuthorityFolder& aut
       {place + "/ca.pem", authority.authority_pem() + authority.above_pem(), 0644}};
   // One issuer's list alone would revoke chains that the lists of the others keep valid.
   if (authority.is_issuer()) return replace_files(files);
-  const auto revoked = read_whole_file(directory + "/ca/crl.pem", control::kPemBytesMax);
+  const auto revoked = read_whole_file(directory + "/ca/crl.pem", control::kListFileBytesMax);
   if (revoked.ok()) {
     files.push_back({place + "/crl.pem", *revoked, 0644});
   } else if (!absl::IsNotFound(revoked.status())) {
@@ -267,7 +267,7 @@ absl::StatusOr<std::vector<std::string>> named_numbers(const AuthorityFolder& au
   if (authority.is_issuer()) {
     return absl::FailedPreconditionError(
         cat("--node: other voters may have signed for that node too; fix: ringroad cluster remove ",
-            *node, " --revoke"));
+            *node));
   }
   const auto theirs = authority.numbers_of(NodeId{static_cast<std::uint16_t>(*node)});
   if (!theirs.ok()) return theirs.status();
@@ -303,10 +303,12 @@ absl::StatusOr<ExitCode> revoke(Session& session, const Given& given) {
   std::string text = numbers->empty() ? "nothing more is revoked; the list has a new date\n"
                                       : cat(plural(numbers->size(), "certificate"), " revoked\n");
   for (const std::string& file : written) text += cat("  ", printable(file), "\n");
-  text += authority->is_issuer() ? "next: nothing; this machine's node passes the list on\n"
-                                 : "next: copy crl.pem to every node, and to people who ask nodes "
-                                   "from elsewhere: links to a "
-                                   "revoked node end in 15 seconds\n";
+  text += authority->is_issuer()
+              ? "next: nothing, if this machine's node is running and linked: it passes the list "
+                "on to all nodes and their gateways\n"
+              : "next: copy crl.pem to one running node, unless one has this CA in "
+                "/security/tls/issuer: it passes the list on to all nodes and their gateways. Also "
+                "copy it to people who ask nodes from elsewhere\n";
   if (names_node(session)) {
     text +=
         "check: no node may have an earlier CA in its ca.pem; what that one has signed for this "

@@ -5,6 +5,7 @@
 
 #include "control/tls/credentials.h"
 #include "control/tls/issuing.h"
+#include "control/tls/trust_sources.h"
 #include "dataplane/config/config.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
@@ -66,8 +67,10 @@ absl::StatusOr<ExitCode> check_certificates(Session& session, const Given& given
   const auto& security = config->security;
   std::string fault;
   if (security.tls_enabled) {
+    const auto facts = control::read_node_facts(*config);
+    if (!facts.ok()) return facts.status();
     const auto credentials = control::Credentials::read(
-        security.tls_directory, config->cluster_name, config->local_node.node_id);
+        security.tls_directory, config->cluster_name, config->local_node.node_id, *facts);
     fault =
         credentials.ok() ? (*credentials)->fault() : std::string(message_of(credentials.status()));
   }

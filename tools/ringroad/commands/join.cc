@@ -170,6 +170,10 @@ std::vector<NewFile> files_in(const json& answer, const std::string& directory) 
   if (!revocations.empty() && !std::filesystem::exists(directory + "/crl.pem", error)) {
     files.push_back({directory + "/crl.pem", revocations, 0644});
   }
+  const std::string trust = pem_in(answer, "trust"),
+                    trust_file = cat(directory, "/", control::kTrustFile);
+  if (!trust.empty() && !std::filesystem::exists(trust_file, error))
+    files.push_back({trust_file, trust, 0644});
   return files;
 }
 
@@ -246,7 +250,11 @@ absl::Status take_over(const std::string& fetched, const std::string& directory)
   std::vector<X509*> all;
   all.reserve(authorities->size());
   for (const control::Certificate& one : *authorities) all.push_back(one.get());
+  const std::string trust_file = cat(directory, "/", control::kTrustFile);
+  const auto facts = control::read_trust({trust_file, cat(fetched, "/", control::kTrustFile)});
+  if (!facts.ok()) return facts.status();
   absl::Status status = control::append_authorities(directory, all);
+  if (status.ok()) status = replace_files({{trust_file, control::print_trust(*facts), 0644}});
   if (status.ok()) status = control::install_lists(directory, *lists).status();
   if (!status.ok()) return status;
   return replace_files({{directory + "/node.pem", *own, 0644}});
