@@ -27,7 +27,7 @@ absl::Status no_log(const LcoreConfig& config, absl::string_view why) {
       config, absl::StatusCode::kNotFound,
       absl::StrCat(why, "; fix: ringroad log format makes the log of a new node. If node ", node,
                    " was a member before: first ringroad cluster remove ", node,
-                   " at another node, afterwards ringroad cluster add ", node,
+                   " at another node, then ringroad log format --join, ringroad cluster add ", node,
                    " and ringroad cluster promote ", node));
 }
 

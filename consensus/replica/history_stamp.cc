@@ -39,10 +39,6 @@ void code_report(C& c, R& r) {
   c.number(r.digest);
 }
 
-bool is_empty(const HistoryStamp& stamp) {
-  return stamp.history == 0 && stamp.origin == 0 && stamp.index == raft::Index{};
-}
-
 // Within one history, each change of members has a higher index than the one before. Otherwise a
 // copy of a member has changed its members by itself, and neither side may stop for the other.
 bool have_forked(const HistoryStamp& a, const HistoryStamp& b) {
@@ -68,10 +64,12 @@ std::vector<std::byte> encode(HistoryStamp stamp, const Report& report) {
   Writer writer(bytes);
   code_stamp(writer, stamp);
   code_report(writer, report);
+  if (report.needs_snapshot) bytes.push_back(std::byte{1});
   return bytes;
 }
 
-// Bytes after a report are ignored, so that a later release can add to it.
+// A report of 0.5.0 ends before needs_snapshot. Further bytes are ignored, so that a later release
+// can add to it.
 std::optional<Stamped> decode_stamped(std::span<const std::byte> bytes) {
   if (bytes.empty() || bytes[0] != std::byte{}) return std::nullopt;
   Reader reader(bytes);
@@ -79,10 +77,15 @@ std::optional<Stamped> decode_stamped(std::span<const std::byte> bytes) {
   code_stamp(reader, stamped.stamp);
   if (stamped.stamp.is_report) {
     code_report(reader, stamped.report);
+    stamped.report.needs_snapshot = !reader.rest().empty() && reader.rest()[0] == std::byte{1};
   } else {
     stamped.inner = reader.rest();
   }
   return reader.wrong() == Wrong::kNothing ? std::optional(stamped) : std::nullopt;
+}
+
+bool is_empty(const HistoryStamp& stamp) {
+  return stamp.history == 0 && stamp.origin == 0 && stamp.index == raft::Index{};
 }
 
 bool may_share_history(const HistoryStamp& a, const HistoryStamp& b) {

@@ -48,6 +48,7 @@ struct Report {
   raft::Term led_term;       // 0: it does not lead
   raft::Index digest_index;  // 0: it has no digest yet
   std::uint64_t digest = 0;
+  bool needs_snapshot = false;  // its log was made for joining, so it knows no members yet
 };
 
 struct Stamped {
@@ -61,6 +62,8 @@ std::vector<std::byte> encode(HistoryStamp stamp, const Report& report);
 // Nothing if the message has no stamp, or a malformed one. `inner` points into `bytes`.
 std::optional<Stamped> decode_stamped(std::span<const std::byte> bytes);
 
+// Whether the sender knows nothing of any history.
+bool is_empty(const HistoryStamp& stamp);
 // Whether two nodes can be of one history. Each stamp is as its node would send it to the other.
 bool may_share_history(const HistoryStamp& a, const HistoryStamp& b);
 // Of such nodes: whether `peer` may ask `own` for a vote, or lead it. `is_leading` tells the two

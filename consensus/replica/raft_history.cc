@@ -20,11 +20,9 @@ bool is_vote_request(raft::MessageType type) {
   return type == raft::MessageType::kVote || type == raft::MessageType::kPreVote;
 }
 
-// Whether the message can help a node with an empty log to lead. `message` is for such a node.
-bool elects_empty_log(const raft::Message& message) {
-  const bool is_vote = message.type == raft::MessageType::kVoteResponse ||
-                       message.type == raft::MessageType::kPreVoteResponse;
-  return is_vote ? !message.reject : is_vote_request(message.type) && message.index == Index{};
+bool is_granted_vote(const raft::Message& message) {
+  return !message.reject && (message.type == raft::MessageType::kVoteResponse ||
+                             message.type == raft::MessageType::kPreVoteResponse);
 }
 
 }  // namespace
@@ -85,6 +83,7 @@ bool RaftReplica::accept_stamp(NodeId from, const Stamped& message) {
   if (!raft::is_node(from)) return false;
   stamping_.insert(from);
   const HistoryStamp &own = stamp_for(from), &peer = message.stamp;
+  is_empty(peer) ? empty_peers_.insert(from) : empty_peers_.erase(from);
   const bool is_other = !may_share_history(own, peer);
   if (is_other && !durable::planted(durable::Bug::kOtherHistoryAccepted)) {
     reports_.on_other_history(from, now_);
@@ -94,6 +93,8 @@ bool RaftReplica::accept_stamp(NodeId from, const Stamped& message) {
   reports_.on_same_history(from);
   has_met_history_ = has_met_history_ || peer.is_named;
   if (peer.is_report) reports_.on_report(from, message.report, now_);
+  // Entries only change the members. Without the first one, a leader has to send a snapshot.
+  if (message.report.needs_snapshot) compact_to_ = std::max(compact_to_, Index{1});
   if (own.is_named && peer.changes > std::max(own.changes, newer_members_.changes)) {
     newer_members_ = {peer.changes, peer.latest_change, from};
     check_newer_members();
@@ -107,6 +108,7 @@ bool RaftReplica::accept_sender(NodeId from, const std::optional<HistoryStamp>& 
   if (durable::planted(durable::Bug::kOtherHistoryAccepted)) return true;
   if (!stamp) {
     stamping_.erase(from);
+    if (is_vote_request(message.type) && message.index == Index{}) empty_peers_.insert(from);
     // All members of a restored cluster stamp their messages, except a new one before it has heard.
     if (cluster().origin != 0) {
       const bool has_log = message.index != Index{} || is_leaders(message.type);
@@ -114,13 +116,12 @@ bool RaftReplica::accept_sender(NodeId from, const std::optional<HistoryStamp>& 
       return false;
     }
   }
-  // New members may be a majority of the initial ones, and must not found a second cluster.
-  if (has_met_history_ && raft_->log().last_index() == Index{} && elects_empty_log(message))
-    return false;
+  const HistoryStamp peer = stamp.value_or(HistoryStamp{});
+  if (raft_->log().last_index() == Index{} && !suits_empty_log(peer, message)) return false;
   const bool leads = is_leaders(message.type), asks_for_vote = is_vote_request(message.type);
   if (!leads && !asks_for_vote && message.type != raft::MessageType::kTimeoutNow) return true;
   if (message.term < raft_->term()) return true;  // it only gets this node's term as an answer
-  const HistoryStamp own = stamp_for(from), peer = stamp.value_or(HistoryStamp{});
+  const HistoryStamp own = stamp_for(from);
   if (!may_be_led(own, peer, leads)) {
     // The candidate lacks a committed entry, whatever its last one is. Raft rejects it as usual, so
     // that the two still come to one term.
@@ -143,6 +144,26 @@ bool RaftReplica::accept_sender(NodeId from, const std::optional<HistoryStamp>& 
                     "lack. Then either restore a backup of it, or replace this node's disk"),
        StopCause::kRolledBack);
   return false;
+}
+
+// Its log was made without members, and it has no snapshot yet.
+bool RaftReplica::is_joining() const {
+  return conf_.voters.empty() && raft_->log().last_index() == Index{};
+}
+
+// Whether a node with an empty log may take the message. It must not found a second cluster.
+bool RaftReplica::suits_empty_log(const HistoryStamp& peer, const raft::Message& message) const {
+  const bool asks_for_vote = is_vote_request(message.type);
+  if (is_joining()) {
+    // A candidate that has added this node may need its vote before it can send a snapshot. One
+    // that knows it from before counts on entries that this node has lost.
+    if (asks_for_vote) return peer.changes > 1 && !peer.knows_receiver;
+    return message.type != raft::MessageType::kAppend || message.index != Index{};
+  }
+  if (asks_for_vote) return message.index != Index{} || !has_met_history_;
+  // Any initial member that is silent may have the cluster's history.
+  return !is_granted_vote(message) ||
+         (!has_met_history_ && all_members() - empty_peers_ == raft::NodeSet{self()});
 }
 
 // Raft trusts that a leader has all committed entries, so it does not compare them.
@@ -232,7 +253,8 @@ void RaftReplica::send_reports() {
   const bool is_due = now_ >= report_at_;
   const Report report{.led_term = raft_->role() == raft::Role::kLeader ? raft_->term() : Term{},
                       .digest_index = digest_.index,
-                      .digest = digest_.value};
+                      .digest = digest_.value,
+                      .needs_snapshot = is_joining()};
   if (is_due) {
     report_at_ = now_ + PeerReports::kInterval;
     reports_.on_report(self(), report, now_);
@@ -242,6 +264,7 @@ void RaftReplica::send_reports() {
     if (!outbox_.is_connected(peer)) {
       reported_to_.erase(peer);
       stamping_.erase(peer);
+      empty_peers_.erase(peer);
       continue;
     }
     const bool is_regular = all_members().contains(peer) || stamping_.contains(peer);

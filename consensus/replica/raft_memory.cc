@@ -225,11 +225,18 @@ bool RaftReplica::has_enough_memory(WaitingChange& first) {
   return false;
 }
 
-// A new member is judged by today's data, so it must not get a snapshot that has more.
+// A new member is judged by today's data, so it must not get a snapshot that has more. Nor must it
+// take up a vote that its id had before it was removed.
 bool RaftReplica::is_outdated_for(const raft::Message& chunk) const {
-  return chunk.chunk_offset == 0 && raft_->tracker().contains(chunk.to) &&
-         raft_->tracker().progress(chunk.to).match == Index{} &&
-         snapshot_.index < machine_->applied() &&
+  if (chunk.chunk_offset != 0 || !raft_->tracker().contains(chunk.to) ||
+      raft_->tracker().progress(chunk.to).match != Index{} ||
+      snapshot_.index >= machine_->applied()) {
+    return false;
+  }
+  const bool has_old_vote =
+      (snapshot_.conf.voters | snapshot_.conf.voters_outgoing).contains(chunk.to) &&
+      !cluster().described.contains(chunk.to) && snapshot_.index < cluster().latest_change.index;
+  return has_old_vote ||
          snapshot_state_bytes_ >
              std::max(machine::state_bytes_needed(machine_->state()), machine::kStateBytesMin);
 }

@@ -43,7 +43,9 @@ class RaftReplica final : public Replica {
   Nanos timeout() const override { return raft_->election_timeout(); }
   bool has_whole_streams() const override;
 
-  // After leave(): the cluster has yet to confirm that it keeps this node's leases.
+  // After leave(): asks the cluster to keep the leases of this node's agents until it is back.
+  void announce_restart() { time_.is_restarting = true; }
+  // The cluster has yet to confirm that.
   bool is_announcing_restart() const;
   void transfer_leader(NodeId to);
   void set_zone_loss(raft::ZoneLossPolicy policy) { raft_->set_zone_loss(policy); }
@@ -184,6 +186,8 @@ class RaftReplica final : public Replica {
   void send_to_keeper(NodeId peer, const stream::PeerMessage& message) override;
   bool accept_stamp(NodeId from, const Stamped& message);
   bool accept_sender(NodeId from, const std::optional<HistoryStamp>& stamp, raft::Message& message);
+  bool is_joining() const;
+  bool suits_empty_log(const HistoryStamp& peer, const raft::Message& message) const;
   bool contradicts_commit(const raft::Message& append) const;
   void check_newer_members();
   void maybe_name_history();
@@ -312,6 +316,7 @@ class RaftReplica final : public Replica {
   PeerReports reports_{config_.raft.id};
   raft::NodeSet stamping_;        // peers whose latest message had a stamp
   raft::NodeSet reported_to_;     // since their link came up
+  raft::NodeSet empty_peers_;     // linked ones whose latest message showed an empty log
   bool has_met_history_ = false;  // a peer has shown a named one since this node's start
   Nanos look_for_peers_at_, report_at_;
   struct {
@@ -335,8 +340,10 @@ class RaftReplica final : public Replica {
     Nanos is_current_until;  // no outage before this is long enough to be counted
     Term round_term;         // the one that it reports for, until that is settled
     Nanos round_began_at;
-    bool is_last_report = false;              // the leader waits for no further ones
-    Nanos report_at, offset_at, absences_at;  // the earliest next proposals
+    bool is_last_report = false;  // the leader waits for no further ones
+    bool is_restarting = false;
+    std::array<std::uint32_t, kNodesMax + 1> ended_runs{};  // absent ones whose link was seen down
+    Nanos report_at, offset_at, absences_at;                // the earliest next proposals
   } time_;
 };
 

@@ -22,7 +22,7 @@ std::string admit_anew(NodeId self, bool is_byzantine) {
   const std::string node = absl::StrCat(self.value);
   return absl::StrCat(
       "; fix, while a majority of the others runs: ringroad cluster remove ", node,
-      ", an empty directory, ringroad log format, a start of this node, then ringroad "
+      ", an empty directory, ringroad log format --join, a start of this node, then ringroad "
       "cluster add ",
       node, " and, when it has caught up, ringroad cluster promote ", node);
 }
@@ -61,7 +61,9 @@ absl::Status Replica::may_take_part(const durable::Recovered& recovered, NodeId 
     return absl::DataLossError(
         absl::StrCat("its latest term and vote cannot be read, so it might vote twice", mend));
   }
-  if (recovered.snapshot.empty() && !recovered.first_members_are_known) {
+  // A log that was made for joining has no members until its first snapshot.
+  const bool is_unused = recovered.last_index() == Index{} && recovered.is_intact();
+  if (recovered.snapshot.empty() && !recovered.first_members_are_known && !is_unused) {
     return absl::DataLossError(
         absl::StrCat("neither the cluster's first members nor a snapshot can be read", mend));
   }

@@ -108,7 +108,8 @@ def replace(path: str, document: Json) -> None:
 
 def make_log(build: str, folder: str, node: int, members: typing.Iterable[int],
              cluster: str = "") -> Json:
-    """Makes the node's consensus log in `folder`. Returns the configuration's key for it."""
+    """Makes the node's consensus log in `folder`. Returns the configuration's key for it.
+    Without `members`, the log is for joining an existing cluster."""
     options = ["--cluster", cluster] if cluster else []
     _format(programs.format_log(build, folder, node, members, *options), folder)
     return {"consensus": {"directory": folder}}

@@ -110,9 +110,10 @@ def make_certificates(build: str, folder: str, nodes: int, cluster: str) -> list
 
 def format_log(build: str, folder: str, node_id: int, members: typing.Iterable[int],
                *options: str, verb: str = "format") -> list[str]:
-    """Makes the log of a node. All first members need the same list of members."""
-    return [f"{build}/{LOG_TOOL}", verb, "--node", str(node_id), "--members",
-            ",".join(map(str, members)), *options, folder]
+    """Makes the log of a node. First members need the same `members`; a node that joins, none."""
+    listed = ",".join(map(str, members))
+    return [f"{build}/{LOG_TOOL}", verb, "--node", str(node_id),
+            *(["--members", listed] if listed else ["--join"]), *options, folder]
 
 
 def found(build: str, keys: str, members: typing.Iterable[int], *options: str) -> list[str]:

@@ -192,8 +192,8 @@ def _make_log(deployment: Deployment, cluster: Json, backup: str, mtu: int) -> J
         if deployment.byzantine:
             _make_byzantine_log(deployment, folder, cluster.get("founding", ""))
             return {}
-        place = (deployment.build, folder, deployment.node, cluster["first_members"],
-                 deployment.cluster)
+        members = cluster["first_members"] if deployment.node in cluster["first_members"] else []
+        place = deployment.build, folder, deployment.node, members, deployment.cluster
         if not backup:
             node_files.make_log(*place)
             return {}

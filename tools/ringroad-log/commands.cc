@@ -93,7 +93,8 @@ absl::StatusOr<Recovered> recover_log(FileSystem& files) {
 std::optional<ConfState> first_members(const FormatOptions& options, std::ostream& err) {
   if (options.members.empty()) {
     err << "ringroad-log: --members is required\n"
-           "  fix: name the cluster's first members, like --members 1,2,3\n";
+           "  fix: name the cluster's first members, like --members 1,2,3; to format a log for an "
+           "existing cluster, use --join\n";
     return std::nullopt;
   }
   ConfState members;
@@ -115,13 +116,20 @@ Identity identity_of(const FormatOptions& options) {
 }
 
 int format(const FormatOptions& options, std::ostream& out, std::ostream& err) {
+  if (options.joins && (options.mode == "byzantine" || !options.members.empty())) {
+    err << "ringroad-log: --join: cannot be used with "
+        << (options.members.empty() ? "--mode byzantine\n  fix: leave out --join\n"
+                                    : "--members\n  fix: leave out --members\n");
+    return kExitUsage;
+  }
   if (options.mode == "byzantine") return format_from_founding(options, out, err);
   if (!options.founding.empty() || !options.key.empty()) {
     err << "ringroad-log: " << (options.founding.empty() ? "--key" : "--founding")
         << ": is for the Byzantine mode\n  fix: add --mode byzantine\n";
     return kExitUsage;
   }
-  const std::optional<ConfState> members = first_members(options, err);
+  const std::optional<ConfState> members =
+      options.joins ? ConfState{} : first_members(options, err);
   if (!members) return kExitUsage;
   auto files = PosixFileSystem::create(options.folder);
   if (!files.ok()) return fail(files.status(), err);
@@ -129,7 +137,8 @@ int format(const FormatOptions& options, std::ostream& out, std::ostream& err) {
   const absl::Status status = durable::format(**files, {}, identity, *members);
   if (!status.ok()) return fail_to_format(status, options.folder, err);
   out << options.folder << ": node " << options.node << " of cluster \"" << identity.cluster
-      << "\", first members " << absl::StrJoin(options.members, ", ") << "\n";
+      << (options.joins ? "\", to be added by a member" : "\", first members ")
+      << absl::StrJoin(options.members, ", ") << "\n";
   return kExitOk;
 }
 

@@ -36,6 +36,7 @@ struct FormatOptions {
   std::optional<std::string> cluster;
   std::uint32_t node = 0;
   std::vector<std::uint32_t> members;  // raft: the first, the same for all nodes
+  bool joins = false;                  // raft: instead of `members`
   std::string founding, key;           // byzantine: paths
 };
 // Nothing if they are wrong, which it says.

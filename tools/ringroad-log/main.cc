@@ -24,6 +24,7 @@ may appear torn.)";
 constexpr char kEnd[] = R"(Examples:
   ringroad log format --node 1 --members 1,2,3 /var/lib/ringroad/node-1   for a new cluster
   ringroad log found --help                              the same for the Byzantine mode
+  ringroad log format --node 4 --join DIR                for a node of an existing cluster
   ringroad log inspect /var/lib/ringroad/node-1          a summary of the contents
   ringroad log inspect --records --json DIR              every record, for scripts
   ringroad log verify DIR && echo intact                 check every byte for damage
@@ -113,6 +114,8 @@ ringroad::args::App* add_format(ringroad::args::App& app, FormatOptions& options
   ringroad::args::App* command = app.add_subcommand(
       "format", "creates the log of a new node; fails if the directory already has one");
   add_node_options(command, options);
+  command->add_flag("--join", options.joins,
+                    "raft: instead of --members, for a node that joins an existing cluster");
   command->add_option("--mode", options.mode, "the value of /consensus/mode")
       ->capture_default_str()
       ->check(ringroad::args::one_of({"raft", "byzantine"}));

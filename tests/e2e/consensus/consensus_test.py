@@ -315,7 +315,7 @@ def test_a_wiped_node_does_not_come_back_under_its_name_unasked(scene):
     leader = cluster.leader()
     cluster.ask(leader, "cluster", "remove", wiped)
     wait(lambda: wiped not in cluster.status(leader)["voters"], 20, "two voters")
-    scene.make_log(wiped, cluster.members)
+    scene.make_log(wiped, ())
     cluster.start(wiped)
     cluster.ask(leader, "cluster", "add", wiped)
     cluster.ask(leader, "cluster", "promote", wiped)

@@ -130,16 +130,16 @@ TEST(History, AnOldMajorityDoesNotTakeOverARestoredSurvivor) {
   EXPECT_EQ(cluster.agreement(2).of_other_history, 0b001U);
 }
 
-TEST(History, ANewClusterKeepsOutAnAbsentMemberThatBringsAnOldDisk) {
+TEST(History, ANewClusterKeepsOutAMemberThatBringsAnOldDisk) {
   RestoringCluster cluster(3);
   cluster.leader();
   for (int i = 0; i < 150; ++i) ASSERT_TRUE(cluster.writes(3, "old"));
   for (const std::uint16_t node : kNodes) cluster.kill(node);
-  for (const NodeId id : NodeSet{0b011}) {
-    cluster.format(id.value);
-    cluster.start(id.value);
-  }
+  const durable::Image old_disk = cluster.files(3).image();
+  for (const std::uint16_t node : kNodes) cluster.format(node);
+  for (const std::uint16_t node : kNodes) cluster.start(node);
   ASSERT_TRUE(cluster.writes(1, "new"));
+  cluster.put_back(3, old_disk);
   cluster.run_for(seconds(11));
   cluster.start(3);
   cluster.run_for(seconds(3));
@@ -172,6 +172,85 @@ TEST(History, NewLogsThatAreAMajorityOfTheInitialMembersFoundNoSecondCluster) {
       ASSERT_EQ(change(type, id), RegistryOutcome::kDone);
     EXPECT_EQ(cluster.value_of(id.value, "old"), "v");
   }
+}
+
+TEST(History, EmptyLogsFoundNoClusterWhileAnInitialMemberIsUnreachable) {
+  RestoringCluster cluster(3);
+  await_name(cluster, kThree);
+  cluster.isolate(1);
+  for (const NodeId id : NodeSet{0b110}) {
+    cluster.kill(id.value);
+    cluster.format(id.value);
+  }
+  for (const NodeId id : NodeSet{0b110}) cluster.start(id.value);
+  EXPECT_FALSE(cluster.writes(2, "split", seconds(30)));
+  cluster.kill(1);
+  cluster.format(1);
+  cluster.heal();
+  cluster.start(1);
+  EXPECT_TRUE(cluster.writes(2, "new", seconds(5))) << "all initial members are empty now";
+}
+
+TEST(History, LogsForJoiningFoundNothingAndLearnTheMembersWhenAdded) {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    RestoringCluster cluster(1, seed);
+    const auto change = [&](std::uint16_t at, ConfChangeType type, std::uint16_t id) {
+      return cluster.await(cluster.ask(at, {type, NodeId{id}})).outcome;
+    };
+    const auto join = [&](std::uint16_t id) {
+      cluster.format(id, true);
+      cluster.start(id);
+    };
+    ASSERT_TRUE(cluster.writes(1, "old"));
+    cluster.kill(1);
+    for (const NodeId id : NodeSet{0b110}) join(id.value);
+    EXPECT_FALSE(cluster.writes(2, "split", seconds(5)));
+    cluster.start(1);
+    cluster.leader();
+    for (const NodeId id : NodeSet{0b110}) {
+      for (const auto type : {ConfChangeType::kAddLearner, ConfChangeType::kAddNode})
+        ASSERT_EQ(change(1, type, id.value), RegistryOutcome::kDone);
+    }
+    // The only initial member gets a new disk, and keeps its id.
+    ASSERT_EQ(change(2, ConfChangeType::kRemoveNode, 1), RegistryOutcome::kDone);
+    for (const NodeId id : kThree) cluster.kill(id.value);
+    join(1);
+    EXPECT_FALSE(cluster.writes(1, "split", seconds(5)));
+    for (const NodeId id : NodeSet{0b110}) cluster.start(id.value);
+    ASSERT_EQ(change(2, ConfChangeType::kAddLearner, 1), RegistryOutcome::kDone);
+    EXPECT_EQ(cluster.value_of(1, "old"), "v");
+    EXPECT_EQ(cluster.replica(1).raft().tracker().configuration().voters, NodeSet{0b110});
+  }
+}
+
+TEST(History, ALogForJoiningDoesNotVoteInThePlaceOfALostOne) {
+  RestoringCluster cluster(3);
+  await_name(cluster, kThree);
+  cluster.run_for(seconds(2));
+  cluster.kill(3);
+  ASSERT_TRUE(cluster.writes(1, "acknowledged", seconds(5)));
+  cluster.kill(1);
+  cluster.kill(2);
+  cluster.format(2, true);
+  for (const NodeId id : NodeSet{0b110}) cluster.start(id.value);
+  EXPECT_FALSE(cluster.writes(3, "without it", seconds(15)));
+}
+
+TEST(History, ALogForJoiningVotesForTheMemberThatHasAddedIt) {
+  RestoringCluster cluster(1);
+  ASSERT_TRUE(cluster.writes(1, "old"));
+  cluster.format(2, true);
+  cluster.start(2);
+  cluster.stall_disk(2, true);
+  const MemberChange add{
+      .type = ConfChangeType::kAddNode, .node = NodeId{2}, .may_lose_quorum = true};
+  (void)cluster.ask(1, add);
+  cluster.run_until([&] { return cluster.replica(1).raft().tracker().contains(NodeId{2}); }, "it");
+  cluster.run_for(seconds(1));
+  for (const NodeId id : NodeSet{0b11}) cluster.kill(id.value);
+  cluster.format(2, true);
+  for (const NodeId id : NodeSet{0b11}) cluster.start(id.value);
+  EXPECT_TRUE(cluster.writes(2, "new", seconds(10)));
 }
 
 TEST(History, ACopyThatChangedItsMembersByItselfIsAnotherHistory) {

@@ -185,9 +185,10 @@ void ReplicaCluster::cut_power(std::uint16_t id, durable::Unflushed unflushed) {
       id, after_crash(nodes_.at(id)->first_image, operations, operations.size(), unflushed, prng_));
 }
 
-void ReplicaCluster::format(std::uint16_t id) {
+void ReplicaCluster::format(std::uint16_t id, bool joins) {
   const Node& node = add_node(id);
-  RR_CHECK(durable::format(*node.files, kLogConfig, {kCluster, node.id, 1}, first_members_).ok());
+  const raft::ConfState members = joins ? raft::ConfState{} : first_members_;
+  RR_CHECK(durable::format(*node.files, kLogConfig, {kCluster, node.id, 1}, members).ok());
 }
 
 bool ReplicaCluster::is_cut(NodeId a, NodeId b) const {

@@ -77,7 +77,7 @@ class ReplicaCluster {
   // Ends the node, and leaves of its files what a disk may keep.
   void cut_power(std::uint16_t node, durable::Unflushed unflushed);
   // A new node of Raft, or a new disk for one that does not run.
-  void format(std::uint16_t node);
+  void format(std::uint16_t node, bool joins = false);
   // A link takes no message above the smaller `message_bytes_max` of its ends. Without `splits`,
   // such a message is lost.
   void limit_links(bool splits) {

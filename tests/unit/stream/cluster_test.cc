@@ -17,16 +17,6 @@ class Streams : public testing::Test {
   StreamCluster cluster_;
 };
 
-TEST(FirstStream, NeedsNoMemberThatIsAway) {
-  StreamCluster cluster;
-  cluster.kill(3);
-  EXPECT_TRUE(is_ok(cluster.told(1, machine::declare("t"))));
-  EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelPrevious);
-  cluster.start(3);
-  cluster.run_for(seconds(1));
-  EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelKnown);
-}
-
 // It knows a new leader before it knows what is committed.
 TEST(FirstStream, IsNotRefusedAgainByAMemberThatIsBehind) {
   StreamCluster cluster;

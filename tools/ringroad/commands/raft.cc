@@ -354,9 +354,10 @@ std::vector<Command> raft_commands() {
       status_command("raft"),
       {.path = "cluster add",
        .summary = "Adds a node to consensus as a non-voting member.",
-       .details = cat("Create its data directory with ringroad log format. Once it has caught up, "
-                      "run cluster promote. ",
-                      waits),
+       .details =
+           cat("Create its data directory with ringroad log format --join. Once it has caught up, "
+               "run cluster promote. ",
+               waits),
        .arguments = {node},
        .options = {force},
        .examples = {{"ringroad cluster add 4", "node 4 begins to catch up"}},
