@@ -32,6 +32,12 @@ using namespace ringroad;
 constexpr int kFailed = 1;
 constexpr int kUsage = 2;
 
+using Stop = consensus::ConsensusThreads::Stop;
+
+bool is_stop_signal(int number) {
+  return number == SIGINT || number == SIGTERM || number == SIGUSR2;
+}
+
 void print_end(Runtime& runtime) {
   NodeReport report;
   if (runtime.report(report)) std::cerr << describe(report);
@@ -65,15 +71,15 @@ void wait_until(const std::function<bool()>& is_done, Nanos most, const sigset_t
   constexpr timespec kPause{0, 1'000'000};
   const Nanos end = monotonic_now() + most;
   while (!is_done() && monotonic_now() < end) {
-    const int number = sigtimedwait(&signals, nullptr, &kPause);
-    if (number == SIGINT || number == SIGTERM) return;
+    if (is_stop_signal(sigtimedwait(&signals, nullptr, &kPause))) return;
   }
 }
 
-// Before the end: another node leads, leases are held, and no message's outcome stays unknown.
-void take_leave(Runtime& runtime, consensus::ConsensusThreads* consensus, const sigset_t& signals) {
+// Before the end: another node leads, a restart is announced, and no message's outcome is unknown.
+void take_leave(Runtime& runtime, consensus::ConsensusThreads* consensus, Stop stop,
+                const sigset_t& signals) {
   if (consensus != nullptr) {
-    wait_until([consensus] { return consensus->hand_over(); }, seconds(1), signals);
+    wait_until([=] { return consensus->hand_over(stop); }, seconds(1), signals);
   }
   wait_until([&runtime] { return runtime.finish_messages(); }, milliseconds(500), signals);
 }
@@ -97,10 +103,11 @@ void serve_signals(const sigset_t& signals, const NodeConfig& config, Runtime& r
   const bool looks = manager.is_heard() || consensus != nullptr;
   NodeReport report;
   block_packet_signals();
+  int number = 0;
   for (;;) {
-    const int number = sigtimedwait(&signals, nullptr, looks ? &timeout : nullptr);
+    number = sigtimedwait(&signals, nullptr, looks ? &timeout : nullptr);
     if (number < 0 && errno != EAGAIN) continue;
-    if (number == SIGINT || number == SIGTERM) break;
+    if (is_stop_signal(number)) break;
     if (consensus != nullptr) tell(consensus->take_events());
     if (number < 0 && !manager.is_heard()) continue;
     if (!runtime.report(report)) continue;
@@ -109,7 +116,7 @@ void serve_signals(const sigset_t& signals, const NodeConfig& config, Runtime& r
     manager.status(status_line(config, &report));
   }
   manager.stopping();
-  take_leave(runtime, consensus, signals);
+  take_leave(runtime, consensus, number == SIGUSR2 ? Stop::kRestart : Stop::kPlain, signals);
   runtime.stop();
 }
 
@@ -120,7 +127,7 @@ std::optional<std::uint64_t> heap_budget(const MemoryPlan& memory) {
 }
 
 int run(const NodeConfig& config) {
-  const sigset_t signals = block_stop_signals({SIGUSR1});  // which prints the counters
+  const sigset_t signals = block_stop_signals({SIGUSR1, SIGUSR2});
   signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
   signal(SIGXFSZ, SIG_IGN);  // a write beyond a limit fails like any other
@@ -164,6 +171,7 @@ int main(int argc, char** argv) {
       "  ringroad-dataplane --config node1.json          run until SIGTERM or ctrl-C\n"
       "  ringroad-dataplane --config node1.json --check  validate the file; exit code 0 or 2\n"
       "  ringroad-dataplane --config node1.json --plan   show the CPUs and memory it needs\n\n"
+      "SIGUSR2 stops it for a restart, through which its agents keep their names and jobs.\n"
       "Prints its counters on SIGUSR1, and when it stops."};
   std::string path;
   bool check = false, print = false, plan_only = false, print_eal = false;

@@ -245,6 +245,7 @@ struct Term {
   std::string key, value;
   machine::LeaseId lease;
   machine::Revision number;
+  Nanos asked_at;
   bool is_lost = false;
 };
 

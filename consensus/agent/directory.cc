@@ -211,8 +211,8 @@ std::string Presence::address_text(std::uint32_t type) const {
   return join(std::to_string(line_.address().node), " ", std::to_string(type));
 }
 
-bool Presence::surely_has(machine::LeaseId lease) const {
-  return lease == lease_ && line_.now() < lasts_until_;
+bool Presence::surely_has(machine::LeaseId lease, Nanos since) const {
+  return lease == lease_ && since >= lapsed_until_ && line_.now() < lasts_until_;
 }
 
 void Presence::note_trouble(const RegistryEnd& end) {
@@ -267,6 +267,7 @@ void Presence::renew(machine::LeaseId lease) {
   const auto on_end = [this, lease, asked_at = line_.now()](const RegistryEnd& end) {
     if (end.error == DIST_REGISTRY_LEASE_UNKNOWN) lose(lease);
     if (end.error != DIST_REGISTRY_OK || lease != lease_) return;
+    if (line_.now() >= lasts_until_) lapsed_until_ = line_.now();
     lasts_until_ = std::max(lasts_until_, asked_at + time_to_live_);
   };
   line_.renew(lease, on_end, time_to_live_);

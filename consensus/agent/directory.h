@@ -154,8 +154,9 @@ class Presence {
   bool has_entered() const { return has_entered_; }
   bool is_named() const { return is_named_; }
   machine::LeaseId lease() const { return lease_; }
-  // The cluster has not ended that lease yet.
-  bool surely_has(machine::LeaseId lease) const;
+  // That lease has been renewed in time ever since then. So the cluster has ended neither the
+  // lease nor a role under it, as it does during a restart (machine/absences.h).
+  bool surely_has(machine::LeaseId lease, Nanos since) const;
 
  private:
   void grant();
@@ -175,6 +176,7 @@ class Presence {
   RecentRevision recent_;
   machine::LeaseId lease_;
   Nanos lasts_until_;
+  Nanos lapsed_until_;           // when a renewal last came too late
   std::uint64_t name_wait_ = 0;  // the tag of the wait for another agent to give the name up
   bool has_entered_ = false, is_named_ = false, has_left_ = false;
   struct Wanted {

@@ -201,6 +201,10 @@ class Candidacy final : public Source {
   }
 
   void take_lead() {
+    term_.asked_at = line().now();
+    // A term that begins while a renewal is overdue would be lost at once.
+    if (!is_overdue() && !agent().presence().surely_has(term_.lease, term_.asked_at))
+      return advance_later();
     term_.value = join(agent().name(), " ", std::to_string(line().draw()));
     may_hold_key_ = true;
     ask({.kind = Kind::kCompareAndSwap,
@@ -332,7 +336,7 @@ dist_agent_error_t await_lead(Source& source, Term& term) {
 }
 
 bool is_lost(Term& term) {
-  term.is_lost = term.is_lost || !term.agent->presence().surely_has(term.lease);
+  term.is_lost = term.is_lost || !term.agent->presence().surely_has(term.lease, term.asked_at);
   return term.is_lost;
 }
 

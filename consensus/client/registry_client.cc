@@ -505,9 +505,10 @@ void RegistryClient::ask_for_later_news(Place place) {
 }
 
 std::string_view reason_of(const RegistryEnd& end) {
-  if (end.error != DIST_REGISTRY_NO_ROOM) return {};
+  if (end.error != DIST_REGISTRY_NO_ROOM && end.error != DIST_REGISTRY_DENIED) return {};
   const machine::AnswerReader reader = end.reader();
-  if (reader.answer().status != machine::Status::kNoRoom) return {};
+  const machine::Status status = reader.answer().status;
+  if (status != machine::Status::kNoRoom && status != machine::Status::kDenied) return {};
   return text_in(reader.rest());
 }
 

@@ -188,6 +188,12 @@ void ConsensusLcore::drain() {
   replica_->leave();
 }
 
+bool ConsensusLcore::announce_restart() {
+  if (raft_ == nullptr) return true;
+  raft_->announce_restart();
+  return !raft_->is_announcing_restart();
+}
+
 bool ConsensusLcore::leads_others() const {
   if (!leads() || replica_->is_stopped()) return false;
   return raft_ != nullptr ? raft_->raft().tracker().configuration().all_voters().count() > 1

@@ -104,6 +104,11 @@ ConsensusCounts ConsensusLcore::counts() const {
 
 // ---- programs ----
 
+// Any program can set the flag, but only those of the node's own user or root get this share.
+static bool is_of_record(const host::RegistryRequestHeader& header, Share share) {
+  return (header.flags & host::kOfRecord) != 0 && share == Share::kServices;
+}
+
 void ConsensusLcore::on_request(const ProgramRequest& request, Nanos now) {
   switch (request.header.verb) {
     case host::RegistryVerb::kAsk:
@@ -127,11 +132,11 @@ void ConsensusLcore::on_request(const ProgramRequest& request, Nanos now) {
 }
 
 void ConsensusLcore::submit(const ProgramRequest& request, Nanos now) {
-  const host::RegistryRequestHeader& header = request.header;
-  if (replica_->is_drained() && (header.flags & host::kGoesOn) == 0 && begins_work(request.body)) {
+  const Share share = share_of(request);
+  if (replica_->is_drained() && (request.header.flags & host::kGoesOn) == 0 &&
+      !is_of_record(request.header, share) && begins_work(request.body)) {
     return answer_plainly(request, RegistryOutcome::kDraining);
   }
-  const Share share = share_of(request);
   if (!is_denied(request)) submit_for_owner(request, share, now);
 }
 
@@ -151,7 +156,8 @@ void ConsensusLcore::submit_allowed(const ProgramRequest& request, Share share, 
          .waits = (header.flags & host::kWaits) != 0,
          .deadline = deadline,
          .program = Program::on(request.from.node, request.from.owner, request.from.generation),
-         .share = share},
+         .share = share,
+         .is_of_record = is_of_record(header, share)},
         now);
   });
 }

@@ -75,7 +75,8 @@ class ConsensusLcore final : public RegistryLcore,
   void drain();
   // Whether it leads, and another node could.
   bool leads_others() const;
-  bool is_announcing_restart() const { return raft_ != nullptr && raft_->is_announcing_restart(); }
+  // After drain(). Call it until it returns true: the cluster holds the leases of its agents.
+  bool announce_restart();
 
   // Damage that recovery found, one line each.
   const std::vector<std::string>& findings() const { return findings_; }

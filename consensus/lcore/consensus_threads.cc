@@ -126,14 +126,17 @@ void ConsensusThreads::stop() {
   thread_.join();
 }
 
-bool ConsensusThreads::hand_over() {
+bool ConsensusThreads::hand_over(Stop stop) {
+  const bool restarts = stop == Stop::kRestart;
   bool is_done = true;
   const auto drain = [&] {
     for (const Member& member : members_) {
       member.lcore->drain();
-      is_done = is_done && !member.lcore->leads_others() && !member.lcore->is_announcing_restart();
+      if (restarts && !member.lcore->announce_restart()) is_done = false;
+      if (member.lcore->leads_others()) is_done = false;
     }
-    if (forwarding_.lcore != nullptr && !forwarding_.lcore->announce_restart()) is_done = false;
+    if (restarts && forwarding_.lcore != nullptr && !forwarding_.lcore->announce_restart())
+      is_done = false;
   };
   return !loop_.call(drain, seconds(1)) || is_done;
 }

@@ -45,9 +45,11 @@ class ConsensusThreads {
   void stop();
   Loop& loop() { return loop_; }
 
-  // Before a stop, so that nobody has to wait for an election: all nodes hand leadership over. They
-  // also ask the cluster to keep their programs' leases. Call it until it returns true.
-  bool hand_over();
+  // Before a stop, so that nobody has to wait for an election: all nodes hand leadership over. For
+  // a restart, they also ask the cluster to keep their agents' leases. Call it until it returns
+  // true.
+  enum class Stop : std::uint8_t { kPlain, kRestart };
+  bool hand_over(Stop stop);
 
   // Lines for the operator: first about the start, then about each change that keeps a node from
   // taking part.

@@ -218,7 +218,8 @@ Share RegistryLcore::share_of(const ProgramRequest& request) {
   }
   // A program of another user may claim what it likes.
   const std::uint8_t flags = request.header.flags;
-  if (program.is_owner && (flags & host::kOfService) != 0) return Share::kServices;
+  if (program.is_owner && (flags & (host::kOfService | host::kOfRecord)) != 0)
+    return Share::kServices;
   if (program.is_owner && (flags & host::kOfOperator) != 0) return Share::kOperators;
   // The library sets this flag only for agents, and for the leases that it renews itself.
   return (flags & host::kGoesOn) != 0 ? Share::kAgents : Share::kPrograms;

@@ -1,6 +1,9 @@
 // The nodes that have announced a restart, from level 7 on. While such a node is away, its programs
 // cannot renew anything. So their leases, sessions and running jobs do not expire until it is back,
 // and for a grace period after that. Times are the cluster's uptime (downtime.h).
+//
+// From level 8 on, a lease is held only if it has an agent's name. Even then, the keys of the
+// agent's roles are deleted after the lease's own time to live.
 #pragma once
 
 #include <algorithm>

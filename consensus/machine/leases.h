@@ -27,6 +27,8 @@ class Leases : public Deadlines<LeaseId, Lease> {
   void detach(LeaseId id, const Blob& key);
   // The first of its keys from `from` on; nullptr when it has none.
   const Blob* first_key(LeaseId id, const Blob& from = {}) const;
+  // The first of its keys with that prefix; nullptr when it has none.
+  const Blob* key_under(LeaseId id, std::string_view prefix) const;
   // Whether the jobs of that lease are safe from their timeouts, because its node is restarting.
   bool is_restarting(LeaseId id, Nanos uptime) const;
 

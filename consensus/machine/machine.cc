@@ -110,7 +110,7 @@ Answer Machine::execute_once(const Request& request, Index index) {
     case Kind::kPut:
       return registry.put(request);
     case Kind::kDelete:
-      return registry.erase(request);
+      return registry.erase(request, rules().spares_record_keys);
     case Kind::kCompareAndSwap:
       return registry.compare_and_swap(request);
     case Kind::kGrantLease:
@@ -148,7 +148,7 @@ Answer Machine::advance_clock(const Request& request, Term term) {
   if (request.term != term) return {.status = Status::kStale};
   const Nanos clock = std::min(request.time + state_->streams.tables().downtime, kClockMax);
   state_->clock = std::max(state_->clock, clock);
-  state_->registry.on_clock(state_->uptime());
+  state_->registry.on_clock(state_->uptime(), rules());
   state_->sessions.on_clock(state_->uptime(), state_->registry.absences());
   state_->streams.on_clock(state_->clock, state_->registry.leases());
   continue_tasks(*state_);

@@ -1,6 +1,8 @@
 #include "consensus/machine/registry.h"
 
+#include "consensus/machine/record_keys.h"
 #include "consensus/machine/stream_names.h"
+#include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
@@ -143,7 +145,7 @@ Answer Registry::store(KeyTable::Place place, Bytes key, Bytes value, LeaseId le
   return {.value = version};
 }
 
-Answer Registry::erase(const Request& request) {
+Answer Registry::erase(const Request& request, bool spares_record_keys) {
   KeyTable::Place place = keys_.place_of(request.key);
   const KeyTable::Place end = keys_.map().end();
   if (!request.has(kOfRange)) {
@@ -156,6 +158,12 @@ Answer Registry::erase(const Request& request) {
   const auto is_inside = [&request](const Blob& key) {
     return request.end.empty() || compare_bytes(key.bytes(), request.end) < 0;
   };
+  const bool spares = spares_record_keys && spans_record(request);
+  const auto skip_record = [&](KeyTable::Place at) {
+    const bool skips = spares && at != keys_.map().end() && is_record_key(at->first.bytes());
+    return skips ? keys_.place_of(bytes_in(kRecordKeysEnd)) : at;
+  };
+  place = skip_record(place);
   if (place == end || !is_inside(place->first)) return {};
   const std::uint32_t limit =
       request.limit == 0 ? kDeletesMax : std::min(request.limit, kDeletesMax);
@@ -166,7 +174,7 @@ Answer Registry::erase(const Request& request) {
       answer.more = true;
       break;
     }
-    place = erase_at(place, EventType::kDelete);
+    place = skip_record(erase_at(place, EventType::kDelete));
     ++answer.count;
   }
   history_.trim(*limits_);
@@ -213,20 +221,34 @@ void Registry::end_lease(LeaseId id, EventType why) {
   history_.trim(*limits_);
 }
 
-// A stopped node's services must not stay listed. Its control process registers them again.
-bool Registry::is_of_services(LeaseId id) const {
+// Whether the lease outlasts a restart of its node. Before level 8, all but those of services do.
+bool Registry::may_be_held(LeaseId id, const Rules& rules) const {
+  if (rules.holds_only_agents) return leases_.key_under(id, kAgentNames) != nullptr;
   const Blob* const key = leases_.first_key(id);
-  return key != nullptr && text_in(key->bytes()).starts_with(kServiceKeys);
+  return key == nullptr || !text_in(key->bytes()).starts_with(kServiceKeys);
 }
 
-void Registry::on_clock(Nanos now) {
+std::uint64_t Registry::end_roles(LeaseId id) {
+  std::uint64_t deleted = 0;
+  while (const Blob* key = leases_.key_under(id, kAgentLeaders)) {
+    if (deleted++ == 0) revision_ = next(revision_);
+    erase_at(keys_.place_of(key->bytes()), EventType::kExpire);
+  }
+  history_.trim(*limits_);
+  return deleted;
+}
+
+void Registry::on_clock(Nanos now, const Rules& rules) {
   leases_.on_clock(now);
   std::uint64_t deleted = 0;
   for (std::uint32_t i = 0; i < kExpirationsMax && leases_.any_due(now); ++i) {
     const LeaseId id = leases_.first_due();
-    if (!is_of_services(id) && leases_.extend_first_due(now, absences())) continue;
-    deleted += leases_.find(id)->keys;
-    end_lease(id, EventType::kExpire);
+    if (!may_be_held(id, rules) || !leases_.extend_first_due(now, absences())) {
+      deleted += leases_.find(id)->keys;
+      end_lease(id, EventType::kExpire);
+    } else if (rules.holds_only_agents) {
+      deleted += end_roles(id);
+    }
     if (deleted >= kDeletesMax) return;
   }
 }
@@ -255,6 +277,11 @@ void Leases::detach(LeaseId id, const Blob& key) {
 const Blob* Leases::first_key(LeaseId id, const Blob& from) const {
   const auto at = attached_.lower_bound(Attached{id, from});
   return at == attached_.end() || at->first != id ? nullptr : &at->second;
+}
+
+const Blob* Leases::key_under(LeaseId id, std::string_view prefix) const {
+  const Blob* const key = first_key(id, Blob(bytes_in(prefix)));
+  return key != nullptr && text_in(key->bytes()).starts_with(prefix) ? key : nullptr;
 }
 
 bool Leases::is_restarting(LeaseId id, Nanos uptime) const {

@@ -25,14 +25,14 @@ class Registry {
 
   // Commands, as Request describes them.
   Answer put(const Request& request);
-  Answer erase(const Request& request);
+  Answer erase(const Request& request, bool spares_record_keys = false);
   Answer compare_and_swap(const Request& request);
   Answer grant(LeaseId id, Nanos time_to_live);
   Answer keep(LeaseId id);
   Answer revoke(LeaseId id);
   // A reading of the clock. Ends what is due, at most kExpirationsMax leases and about kDeletesMax
   // keys a reading; the rest at the next.
-  void on_clock(Nanos now);
+  void on_clock(Nanos now, const Rules& rules);
   // Continues at a higher revision. Watches from any earlier one are told that events are gone.
   void jump_to(Revision revision);
   // Whether the memory budget allows a key that a client writes.
@@ -52,7 +52,9 @@ class Registry {
   Answer store(KeyTable::Place place, Bytes key, Bytes value, LeaseId lease);
   // Returns the place of the next key.
   KeyTable::Place erase_at(KeyTable::Place place, EventType why);
-  bool is_of_services(LeaseId id) const;
+  bool may_be_held(LeaseId id, const Rules& rules) const;
+  // Returns the number of deleted keys.
+  std::uint64_t end_roles(LeaseId id);
   void end_lease(LeaseId id, EventType why);
 
   const Limits* limits_;

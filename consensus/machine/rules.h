@@ -78,6 +78,10 @@ struct Rules {
   bool tracks_starts = false;
   bool remembers_job_ids = false;  // so that an expired result differs from an unknown id
   bool binds_groups = false;       // a lease stands for a group's subscriber (group_tables.h)
+
+  bool spares_record_keys = false;  // a range delete passes over them (record_keys.h)
+  // A restart holds only agents' leases, and not their roles (absences.h).
+  bool holds_only_agents = false;
 };
 
 constexpr Rules rules_of(Level level) {
@@ -109,7 +113,9 @@ constexpr Rules rules_of(Level level) {
           .ends_jobs_once = level >= kLevelKnown,
           .tracks_starts = level >= kLevelKnown,
           .remembers_job_ids = level >= kLevelKnown,
-          .binds_groups = level >= kLevelKnown};
+          .binds_groups = level >= kLevelKnown,
+          .spares_record_keys = level >= kLevelKnown,
+          .holds_only_agents = level >= kLevelKnown};
 }
 
 }  // namespace ringroad::machine

@@ -1,4 +1,4 @@
-// The command by which a node that is told to stop keeps its programs' leases alive
+// The command by which a node that is told to restart keeps its agents' leases alive
 // (machine/absences.h). Members propose it, and other nodes send it to their member.
 #pragma once
 

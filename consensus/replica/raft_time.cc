@@ -112,7 +112,7 @@ void RaftReplica::propose_clock_report(ClockReport purpose, Nanos wall_clock,
 
 bool RaftReplica::is_announcing_restart() const {
   const machine::State& state = machine_->state();
-  return is_leaving_ && !is_stopped() && state.rules().counts_downtime &&
+  return time_.is_restarting && !is_stopped() && state.rules().counts_downtime &&
          state.registry.leases().size() + state.sessions.size() > 0 &&
          state.registry.absences().by_node[self().value].run != run_number(life_) &&
          all_members().contains(self()) && hears_quorum();
@@ -121,10 +121,11 @@ bool RaftReplica::is_announcing_restart() const {
 // A node outside consensus sends nothing while it is idle, so the leader goes by its link.
 bool RaftReplica::is_back(NodeId node) const {
   if (node == self()) return !is_leaving_ && has_caught_up_ && !awaits_downtime();
-  const Nanos left_at =
-      machine_->state().registry.absences().by_node[node.value].until - kRestartTimeMax;
+  const auto [until, run] = machine_->state().registry.absences().by_node[node.value];
+  const bool has_stopped = time_.ended_runs[node.value] == run ||
+                           machine_->cluster_time() >= until - kRestartTimeMax + kStopTimeMax;
   return leader_ == self() && !all_members().contains(node) && outbox_.is_connected(node) &&
-         machine_->cluster_time() >= left_at + kStopTimeMax;
+         has_stopped;
 }
 
 void RaftReplica::report_absences() {
@@ -136,6 +137,7 @@ void RaftReplica::report_absences() {
   const machine::Absences& absences = machine_->state().registry.absences();
   for (const NodeId node : absences.nodes) {
     const std::uint32_t run = absences.by_node[node.value].run;
+    if (!outbox_.is_connected(node)) time_.ended_runs[node.value] = run;
     if (run != 0 && !wants_room() && is_back(node))
       propose({.kind = machine::Kind::kHoldLeases, .after = run, .limit = node.value});
   }

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/machine/record_keys.h"
 #include "consensus/replica/previous_level.h"
 #include "consensus/replica/replica.h"
 #include "dataplane/base/check.h"
@@ -33,6 +34,25 @@ bool may_ask(const ClientRequest& request, const machine::Request& decoded) {
   return request.share == Share::kServices && request.program.node().value == decoded.limit;
 }
 
+static_assert(machine::kRecordKeys == host::kRecordKeys);
+
+// Commands of streams write only the gateway's keys, which decoding checks.
+bool changes_record(const machine::State& state, const machine::Request& request) {
+  using enum machine::Kind;
+  switch (request.kind) {
+    case kPut:
+    case kPutWhile:
+    case kCompareAndSwap:
+    case kDelete:
+      return machine::is_record_key(request.key) ||
+             (machine::spans_record(request) && !state.rules().spares_record_keys);
+    case kRevokeLease:
+      return state.registry.leases().key_under(request.lease, machine::kRecordKeys) != nullptr;
+    default:
+      return false;
+  }
+}
+
 }  // namespace
 
 bool Replica::submit(const ClientRequest& request, Nanos now) {
@@ -42,9 +62,10 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   if (status == machine::Status::kOk && !may_ask(request, decoded)) {
     status = machine::Status::kBadRequest;
   }
-  const auto tell = [&](RegistryOutcome outcome, const machine::Answer& answer) {
+  const auto tell = [&](RegistryOutcome outcome, const machine::Answer& answer,
+                        std::span<const std::byte> bytes = {}) {
     ++counts_.answers[static_cast<std::size_t>(outcome)];
-    sink_.on_answer(request.client, outcome, answer, {});
+    sink_.on_answer(request.client, outcome, answer, bytes);
   };
   if (status != machine::Status::kOk) {
     tell(RegistryOutcome::kDone, {.status = status});
@@ -52,6 +73,15 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   }
   if (is_stopped()) {
     tell(RegistryOutcome::kStopped, {});
+    return true;
+  }
+  if (!request.is_of_record && changes_record(machine_->state(), decoded)) {
+    const machine::Answer denied{.status = machine::Status::kDenied,
+                                 .revision = machine_->revision()};
+    tell(RegistryOutcome::kDone, denied,
+         with_reason(decoded.kind, denied,
+                     "only the cluster itself writes the keys under ringroad/cluster/; fix: use "
+                     "another key, or change a setting with ringroad config set"));
     return true;
   }
   if (const auto older = for_previous_level(machine_->state(), decoded);

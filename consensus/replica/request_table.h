@@ -42,6 +42,7 @@ struct ClientRequest {
   Nanos deadline = kNever;
   Program program = {};  // that asks
   Share share = Share::kServices;
+  bool is_of_record = false;  // it may write the record's keys (machine/record_keys.h)
 };
 
 // Called in the replica's thread; must not call the replica.

@@ -4,12 +4,14 @@
 // makes a string of it before a method sees it.
 #include <algorithm>
 #include <array>
+#include <deque>
 #include <iterator>
 #include <map>
 
 #include "absl/strings/str_cat.h"
 #include "consensus/client/consensus_questions.h"
 #include "consensus/machine/holder.h"
+#include "consensus/machine/record_keys.h"
 #include "control/methods/method.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/system/clock.h"
@@ -117,12 +119,21 @@ Result remove(RegistryCall& call, const Json& params) {
   if (is_prefix) question.request.flags = machine::kOfRange;
   machine::Answer answer;
   std::uint64_t deleted = 0;
-  do {
+  std::deque<machine::Request> parts{question.request};
+  while (!parts.empty()) {
+    question.request = parts.front();
     const RegistryReply reply = co_await call.ask(question);
+    // A denial by /rights has no reason.
+    if (reply.error == DIST_REGISTRY_DENIED && !reply.reader().rest().empty() &&
+        machine::spans_record(question.request)) {
+      parts.assign_range(machine::split_around_record(question.request));
+      continue;
+    }
     if (!reply.ok() && reply.error != DIST_REGISTRY_NOT_FOUND) co_return error_of(reply);
     answer = reply.answer();
     deleted += answer.count;
-  } while (answer.more);
+    if (!answer.more) parts.pop_front();
+  }
   if (deleted == 0) {
     co_return RpcError::not_found(
         absl::StrCat("registry: no key ", is_prefix ? "begins with " : "", quoted_key(key)));

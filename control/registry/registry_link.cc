@@ -214,6 +214,8 @@ RpcError may_not_open(const std::string& reason) {
 RpcError error_of(const RegistryReply& reply) {
   if (reply.fault) return *reply.fault;
   const std::string reason(reason_of({.error = reply.error, .body = reply.body}));
+  if (!reason.empty() && reply.error == DIST_REGISTRY_DENIED)
+    return RpcError::denied(absl::StrCat("registry: ", reason));
   if (!reason.empty()) return RpcError::failed(absl::StrCat("consensus: no space: ", reason));
   const std::string text = absl::StrCat("consensus: ", dist_registry_strerror(reply.error));
   const std::string looking = absl::StrCat(text, "; next: ringroad raft status");

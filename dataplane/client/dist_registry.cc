@@ -9,6 +9,7 @@
 
 #include "consensus/client/consensus_questions.h"
 #include "consensus/client/registry_words.h"
+#include "consensus/machine/record_keys.h"
 #include "dataplane/base/text_bytes.h"
 #include "dataplane/client/config_file.h"
 #include "dataplane/client/error.h"
@@ -236,13 +237,23 @@ dist_registry_error_t dist_registry_delete_range(dist_registry_t* registry, cons
                                                  uint32_t timeout_ms,
                                                  dist_registry_result_t* result) {
   return with_registry(registry, [&] {
-    return finish(ask(registry,
-                      {.kind = machine::Kind::kDelete,
-                       .flags = machine::kOfRange,
-                       .key = bytes_of(key, key_size),
-                       .end = bytes_of(end, end_size)},
-                      timeout_ms),
-                  result);
+    const machine::Request request{.kind = machine::Kind::kDelete,
+                                   .flags = machine::kOfRange,
+                                   .key = bytes_of(key, key_size),
+                                   .end = bytes_of(end, end_size)};
+    const Reply reply = ask(registry, request, timeout_ms);
+    // A denial by /rights has no reason.
+    if (reply.error != DIST_REGISTRY_DENIED || reply.reader.rest().empty() ||
+        !machine::spans_record(request)) {
+      return finish(reply, result);
+    }
+    const auto [before, after] = machine::split_around_record(request);
+    const Reply first = ask(registry, before, timeout_ms);
+    const machine::Answer deleted = first.reader.answer();
+    if (first.error != DIST_REGISTRY_OK || deleted.more) return finish(first, result);
+    const dist_registry_error_t error = finish(ask(registry, after, timeout_ms), result);
+    if (result != nullptr) result->deleted += deleted.count;
+    return error;
   });
 }
 

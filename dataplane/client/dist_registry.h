@@ -37,7 +37,7 @@ typedef enum {
   DIST_REGISTRY_NO_ROOM = 9,         /* a limit of the state is reached */
   DIST_REGISTRY_BAD_REQUEST = 10,    /* a field is invalid, or two contradict each other */
   DIST_REGISTRY_UNSUPPORTED = 11,    /* not all nodes understand it yet */
-  DIST_REGISTRY_DENIED = 14,         /* the node's /rights refuse this user */
+  DIST_REGISTRY_DENIED = 14,         /* the node's /rights refuse this user, or a reserved key */
   /* Why there is no answer. But for TIMED_OUT, STOPPED and DISCONNECTED, nothing was done. */
   DIST_REGISTRY_NO_LEADER = -1,    /* no leader was elected in time */
   DIST_REGISTRY_NO_QUORUM = -2,    /* this node does not reach a quorum of the voters */
@@ -81,7 +81,8 @@ DIST_NET_API const char* dist_registry_strerror(dist_registry_error_t error);
  * A watch from the next revision on misses nothing that this answer does not have. */
 DIST_NET_API uint64_t dist_registry_revision(dist_registry_t* registry);
 /* More about the latest call or polled write that ended with DIST_REGISTRY_NO_ROOM: which limit it
- * met, how much of it is used, and by whom. Else "". */
+ * met, how much of it is used, and by whom. With DIST_REGISTRY_DENIED: that the key is reserved, as
+ * those under ringroad/cluster/ are. Else "". */
 DIST_NET_API const char* dist_registry_reason(dist_registry_t* registry);
 
 typedef struct {
@@ -156,9 +157,8 @@ DIST_NET_API dist_registry_error_t dist_registry_lease_grant(dist_registry_t* re
 /* As dist_registry_lease_grant(), and the lease is renewed until it is revoked or the handle
  * closed. A thread of the library does that, also while the node is drained, and after it has
  * restarted. The lease ends when the program does. It may end before, if for three quarters of
- * `ttl_ms` the program is halted, or its node has crashed or is cut off from the majority.
- * dist_registry_lease_keep_alive() tells that. A node that is stopped on purpose has two minutes
- * to come back. */
+ * `ttl_ms` the program is halted, or its node is down or is cut off from the majority.
+ * dist_registry_lease_keep_alive() tells that. */
 DIST_NET_API dist_registry_error_t dist_registry_lease_hold(dist_registry_t* registry,
                                                             uint64_t ttl_ms, uint32_t timeout_ms,
                                                             uint64_t* lease);

@@ -172,7 +172,9 @@ void EmbeddedNode::supervise(consensus::ConsensusThreads* consensus) {
     do {
       for (const auto& event : consensus->take_events()) log(event.text);
     } while (stopping.wait_for(std::chrono::seconds(1)) == std::future_status::timeout);
-    wait_until([consensus] { return consensus->hand_over(); }, seconds(1));
+    wait_until(
+        [consensus] { return consensus->hand_over(consensus::ConsensusThreads::Stop::kPlain); },
+        seconds(1));
   }
   stopping.wait();
   wait_until([this] { return runtime_->finish_messages(); }, milliseconds(500));

@@ -45,7 +45,8 @@ SystemCallFilter=@raw-io
 LOW_PORTS = ["CapabilityBoundingSet=CAP_NET_BIND_SERVICE",
              "AmbientCapabilities=CAP_NET_BIND_SERVICE"]
 USER_KEYS = ("Description", "StartLimitIntervalSec", "Type", "Restart", "RestartSec",
-             "RestartPreventExitStatus", "TimeoutStartSec", "TimeoutStopSec", "WatchdogSec")
+             "RestartPreventExitStatus", "TimeoutStartSec", "TimeoutStopSec", "WatchdogSec",
+             "RestartKillSignal", "ExecStop")
 
 
 def runs_systemd() -> bool:

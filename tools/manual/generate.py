@@ -153,7 +153,7 @@ ADVICE = {
     "DIST_REGISTRY_COMPACTED": (NO, "Read the keys again, and watch from that revision. In the "
                                     "ordered log, continue after `compacted`."),
     "DIST_REGISTRY_DENIED": (NO, "Add a rule for the user to `/rights`, and apply the "
-                                 "configuration."),
+                                 "configuration. No rule allows writes under `ringroad/cluster/`."),
     "DIST_REGISTRY_LEASE_UNKNOWN": (NO, "Get a new lease, and put its keys again."),
     "DIST_REGISTRY_SESSION_UNKNOWN": (CARE, "Read the key to see whether it was written."),
     "DIST_REGISTRY_TOO_LARGE": (NO, "Shorten the key, or split the value."),

@@ -191,7 +191,7 @@ def test_more_keys_are_restored_than_the_cluster_keeps_sessions(scene):
     cluster.leader()
     values = {f"key-{number:04}": "x" * (number % 900) for number in range(2500)}
     file = scene.path("registry.json")
-    write_backup(file, values)
+    write_backup(file, {**values, "ringroad/cluster/of-the-old-cluster": ""})
     assert cluster.json(1, "registry", "restore", file)["keys"] == len(values)
     assert keys_of(cluster) == {key: value.encode().hex() for key, value in values.items()}
 

@@ -245,6 +245,9 @@ def test_what_programs_use_works_and_survives_that_all_are_killed(scene: Scene) 
     for node in cluster.ids:
         assert keys_of(cluster, node) == keys
         assert cluster.status(node)["byzantine"]["accused"] == []
+    for key in ("rabbit", "ruby"):  # before and after the keys of the cluster's record
+        cluster.ask(1, "registry", "put", key, "")
+    assert cluster.json(1, "registry", "delete", "r", "--prefix")["deleted"] == 2
 
 
 def test_members_change_when_two_voters_ask_and_not_for_one(scene: Scene) -> None:

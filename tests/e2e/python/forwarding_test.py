@@ -67,6 +67,8 @@ def test_keys_streams_the_gateway_and_mcp_work(scene):
     nodes.start(programs.CONTROL)
     nodes.cli("registry", "put", "color", "blue")
     assert nodes.cli("registry", "get", "color", node=1).out == ["blue"]
+    denied = nodes.cli("registry", "put", "ringroad/cluster/x", "", code=7)
+    assert "only the cluster" in denied.text(), denied.tail()
     assert "no part in consensus" in nodes.cli("raft", "status", code=4).text()
 
     me, large = nodes.agent("outside"), os.urandom(3 << 20)

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import os
 import queue
+import signal
 import sys
 import threading
 import time
@@ -59,21 +60,24 @@ def test_jobs_and_writes_outlast_the_restarts_of_a_member_and_of_another_node(sc
             assert len({runs.get(timeout=LONG) for _ in restarted}) == 2
             writer._call("dist_consensus_change", DRAIN, 2, LONG * 1000)
             written = pool.submit(writer.put, "color", "blue", timeout=LONG)
-            outsider.put("unrenewed", "", lease=outsider.lease(3, timeout=LONG), timeout=LONG)
+            outsider.put("lock", "", lease=outsider.lease(3, timeout=LONG), timeout=LONG)
             for node in restarted:
-                nodes.dataplanes[node].end(LONG)
+                nodes.dataplanes[node].kill(signal.SIGUSR2)
+                assert nodes.dataplanes[node].finish(LONG) == 0
             # The workers' leases have 3 s, and would end before this one.
             watcher.put("timer", "", lease=watcher.lease(4, timeout=LONG), timeout=LONG)
             harness.wait(lambda: watcher.get("timer", timeout=LONG) is None, LONG, "four seconds")
             assert {"w2", f"w{OUTSIDE}"} <= boss.agents().keys()
-            scene.dataplanes(nodes.configs[node] for node in restarted)
+            assert watcher.get("lock", timeout=LONG) is None
+            again = dict(zip(restarted, scene.dataplanes(nodes.configs[n] for n in restarted)))
         finally:
             gate.set()
         assert written.result() > 0
         assert [(done.error, done.attempts) for done in results.result()] == [(None, 1)] * 2
-        harness.wait(lambda: watcher.get("unrenewed", timeout=LONG) is None, LONG,
-                     "the cluster to notice that the node is back")
     assert runs.empty()
+    for node in restarted:
+        again[node].end(LONG)
+    harness.wait(lambda: boss.agents().keys() == {"boss"}, 30, "plain stops to hold no names")
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ import ctypes
 import grp
 import os
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -129,6 +130,23 @@ def test_each_process_may_be_restarted_alone(scene):
     assert "ringroad-dataplane@%i.service" in units["control"]["Wants"][0].split()
     assert "ringroad-dataplane@%i.service" in units["control"]["After"][0].split()
     assert units["dataplane"]["LimitMEMLOCK"] == ["infinity"]
+
+
+def test_a_restart_is_announced_except_to_a_dataplane_that_the_signal_would_kill(
+        scene: harness.Scene) -> None:
+    text = unit_text(scene, "dataplane")
+    assert "\nRestartKillSignal=SIGUSR2\n" in text
+    line = next(line for line in text.splitlines() if line.startswith("ExecStop=-"))
+    stop = shlex.split(line.removeprefix("ExecStop=-").replace("$$", "$"))
+    dataplane = scene.dataplane(scene.config(1, []))
+    for process in ("", dataplane.process.pid):
+        subprocess.run(stop, env={**os.environ, "MAINPID": str(process)}, check=True, timeout=30)
+    assert dataplane.alive()
+    dataplane.kill(signal.SIGUSR2)
+    assert dataplane.finish(30) == 0
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as old, \
+            subprocess.Popen(stop, env={**os.environ, "MAINPID": str(old.pid)}):
+        assert old.wait(30) == -signal.SIGTERM
 
 
 def test_a_network_card_may_come_minutes_after_the_boot(scene):

@@ -76,7 +76,8 @@ TEST_F(Idle, AgentsOfOneMemberShareTheEntriesOfTheirRenewals) {
   EXPECT_EQ(cost.reads + cost.writes, 0);
   world_.cluster.kill(world_.cluster.leader() == 2 ? 3 : world_.cluster.leader());
   world_.run_for(seconds(4));
-  for (const auto& [agent, lease] : agents) EXPECT_TRUE(agent->presence().surely_has(lease));
+  for (const auto& [agent, lease] : agents)
+    EXPECT_TRUE(agent->presence().surely_has(lease, Nanos{}));
 }
 
 TEST_F(Idle, ASharedEntryTellsEachAgentOfItsOwnLease) {

@@ -138,13 +138,13 @@ TEST(Leaders, AWaiterThatLeavesHoldsUpNobody) {
   }
 }
 
-TEST(Leaders, WaitersOnANodeThatIsStoppedOnPurposeHoldUpOthersOnlyBriefly) {
+TEST(Leaders, WaitersWithLongLeasesOnAStoppedNodeHoldUpOthersOnlyBriefly) {
   Leaders world;
   world.names_programs = true;
   const auto stopped = static_cast<std::uint16_t>(world.cluster.leader() == 2 ? 3 : 2);
   Term term = world.win(world.ask(world.open("leader", 1)));
-  const Candidacy first = world.ask(world.open("first", stopped));
-  const Candidacy second = world.ask(world.open("second", stopped));
+  const Candidacy first = world.ask(world.open("first", stopped, seconds(60)));
+  const Candidacy second = world.ask(world.open("second", stopped, seconds(60)));
   const Candidacy other = world.ask(world.open("other", 1));
   world.cluster.replica(stopped).leave();
   world.run_for(seconds(1));

@@ -73,7 +73,7 @@ TEST(Paths, AnAgentIsSureOfItsLeaseFromTheStart) {
   Team team(1, {{.round_trip = milliseconds(450)}});
   const Presence& presence = team.open("first", team.cluster.follower()).presence();
   const machine::LeaseId lease = presence.lease();
-  EXPECT_FALSE(team.run_until([&] { return !presence.surely_has(lease); }, seconds(10)));
+  EXPECT_FALSE(team.run_until([&] { return !presence.surely_has(lease, Nanos{}); }, seconds(10)));
 }
 
 // The simulated wire has one queue. A short window stands in for BulkQueue, which lets the
@@ -95,7 +95,7 @@ TEST(Paths, AnAgentKeepsItsLeaseWhileItsMemberIsBehindABurst) {
     for (std::uint64_t i = 0; i < megabits * 40; ++i) {  // for 8 s of the path
       world.cluster.ask(leader, machine::put("key", value));
     }
-    EXPECT_FALSE(world.run_until([&] { return !presence.surely_has(lease); }, seconds(7)));
+    EXPECT_FALSE(world.run_until([&] { return !presence.surely_has(lease, Nanos{}); }, seconds(7)));
     EXPECT_GT(world.cluster.any(slow).counts().behind_for, seconds(3));
     EXPECT_NE(world.cluster.any(leader).machine().state().registry.leases().find(lease), nullptr);
   }

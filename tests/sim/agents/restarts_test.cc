@@ -15,11 +15,21 @@ void go_through_outage(World& world, Nanos downtime) {
   for (const std::uint16_t node : consensus::kNodes) world.cluster.start(node);
 }
 
-void restart(World& world, std::uint16_t node, Nanos away) {
+bool has_key(World& world, std::string_view key) {
+  const machine::State& state = world.cluster.any(world.cluster.leader()).machine().state();
+  return state.registry.keys().find(bytes_in(key)) != nullptr;
+}
+
+void stop_for_restart(World& world, std::uint16_t node) {
   consensus::RaftReplica& replica = world.cluster.replica(node);
   replica.leave();
+  replica.announce_restart();
   EXPECT_TRUE(world.run_until([&] { return !replica.is_announcing_restart(); }, seconds(1)));
   world.cluster.kill(node);
+}
+
+void restart(World& world, std::uint16_t node, Nanos away) {
+  stop_for_restart(world, node);
   world.run_for(away);
   world.cluster.start(node);
 }
@@ -133,6 +143,37 @@ TEST(RollingRestart, TheJobOfAWorkerThatDiedMeanwhileComesAgain) {
   restart(team, 2, seconds(10));
   EXPECT_EQ(team.starts.size(), 1U);
   EXPECT_EQ(team.finish(seconds(5)), 1U);
+  EXPECT_FALSE(has_key(team, "ringroad/agents/name/dies"));
+}
+
+TEST(RollingRestart, ARoleEndsWithItsLeaseWhileTheAgentKeepsItsName) {
+  for (const Nanos away : {seconds(1), seconds(30)}) {
+    World world;
+    world.names_programs = true;
+    const auto lead = [&](Agent& agent) {
+      std::shared_ptr<Source> candidacy;
+      begin_lead(agent, "boss", world.now() + seconds(5), candidacy);
+      Term term;
+      EXPECT_EQ(await_lead(*candidacy, term), DIST_AGENT_OK) << last_error();
+      return term;
+    };
+    const std::uint16_t node = world.cluster.follower();
+    Agent& agent = world.open("leader", node);
+    Term term = lead(agent);
+    stop_for_restart(world, node);
+    const bool outlasts_lease = away > seconds(3);
+    world.run_for(std::min(away, milliseconds(3500)));
+    EXPECT_NE(has_key(world, "ringroad/leaders/boss"), outlasts_lease);
+    if (outlasts_lease) world.run_for(away);
+    world.cluster.start(node);
+    world.run_for(seconds(5));
+    EXPECT_TRUE(has_key(world, "ringroad/agents/name/leader"));
+    EXPECT_EQ(agent.presence().lease(), term.lease);
+    // The program has not looked at its term during the restart.
+    EXPECT_EQ(is_lost(term), outlasts_lease);
+    if (outlasts_lease) term = lead(agent);
+    EXPECT_FALSE(is_lost(term));
+  }
 }
 
 }  // namespace

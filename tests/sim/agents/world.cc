@@ -168,10 +168,10 @@ World::~World() {
   }
 }
 
-Agent& World::open(const std::string& name, std::uint16_t node) {
+Agent& World::open(const std::string& name, std::uint16_t node, Nanos lease) {
   const Address address{node, kAgentTypeFirst + static_cast<std::uint32_t>(agents_.size())};
   Agent& agent = *agents_.emplace_back(
-      std::make_shared<Agent>(std::make_unique<SimulatedLine>(*this), name, seconds(3)));
+      std::make_shared<Agent>(std::make_unique<SimulatedLine>(*this), name, lease));
   SimulatedLine::of(agent).begin(address, consensus::ReplicaConfig{}.message_bytes_max);
   EXPECT_EQ(agent.open(false, soon()), DIST_AGENT_OK) << last_error();
   return agent;

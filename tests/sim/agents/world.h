@@ -22,7 +22,7 @@ class World {
   ~World();
 
   // It has its name on return.
-  Agent& open(const std::string& name, std::uint16_t node = 1);
+  Agent& open(const std::string& name, std::uint16_t node = 1, Nanos lease = seconds(3));
   // As SIGSTOP. To the cluster, an agent that never goes on was killed.
   static void halt(Agent& agent, bool is_halted = true);
   static bool is_halted(Agent& agent);

@@ -3,7 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "consensus/machine/holder.h"
-#include "tests/unit/replica/replica_cluster.h"
+#include "consensus/machine/record_keys.h"
+#include "tests/unit/stream/stream_cluster.h"
 
 namespace ringroad::consensus {
 namespace {
@@ -230,6 +231,60 @@ TEST_F(SmallState, CountsWhatIsUnderWay) {
   }
   for (const std::uint64_t number : asked) cluster.await(number);
   EXPECT_LE(cluster.replica(1).machine().state().registry.keys().bytes(), 62'000);
+}
+
+constexpr std::string_view kRecordKey = "ringroad/cluster/settings";
+
+Told told_as_record(ReplicaCluster& cluster, const machine::Request& request) {
+  const auto bytes = machine::encoded(request);
+  return cluster.await(*cluster.submit(1, {.bytes = bytes, .is_of_record = true}));
+}
+
+TEST(RecordKeys, OnlyRequestsOfTheRecordChangeThem) {
+  ReplicaCluster raft(3), byzantine(ReplicaCluster::Byzantine{});
+  for (ReplicaCluster* const cluster : {&raft, &byzantine}) {
+    const machine::LeaseId lease{cluster->told(1, machine::grant(seconds(60))).answer.value};
+    ASSERT_TRUE(is_ok(told_as_record(*cluster, machine::put(kRecordKey, "old", lease))));
+    machine::Request put_while = machine::put(kRecordKey, "new");
+    put_while.kind = machine::Kind::kPutWhile;
+    put_while.end = put_while.key;
+    put_while.revision = cluster->any(1).machine().revision();
+    for (const machine::Request& request :
+         {machine::put(kRecordKey, "new"), machine::put("ringroad/cluster/", "", lease), put_while,
+          machine::put_if_value(kRecordKey, "new", "old"), machine::erase(kRecordKey),
+          machine::erase_if_revision(kRecordKey, put_while.revision.value),
+          machine::erase_range("ringroad/cluster/", ""),
+          machine::of_lease(machine::Kind::kRevokeLease, lease.value)}) {
+      const Told told = cluster->told(1, request);
+      EXPECT_EQ(told.answer.status, Status::kDenied) << static_cast<int>(request.kind);
+      EXPECT_THAT(reason_of(told), HasSubstr("ringroad/cluster/; fix: "));
+    }
+    EXPECT_EQ(cluster->value_of(1, std::string(kRecordKey)), "old");
+    const machine::Request all =
+        machine::erase_range(machine::kRecordKeys, machine::kRecordKeysEnd);
+    EXPECT_EQ(told_as_record(*cluster, all).answer.count, 1U);
+  }
+}
+
+TEST(RecordKeys, ADeletionOfAllKeysLeavesThemAlone) {
+  ReplicaCluster raft(3), byzantine(ReplicaCluster::Byzantine{});
+  for (ReplicaCluster* const cluster : {&raft, &byzantine}) {
+    cluster->run_for(seconds(2));
+    ASSERT_TRUE(is_ok(told_as_record(*cluster, machine::put(kRecordKey, "old"))));
+    for (const char* const key : {"a", "ringroad/cluster", "ringroad/cluster0", "z"})
+      ASSERT_TRUE(is_ok(cluster->told(1, machine::put(key, ""))));
+    const machine::Request all = machine::erase_range("", "");
+    const Told told = cluster->told(1, all);
+    if (cluster == &raft) {
+      EXPECT_EQ(told.answer.count, 4U);
+      EXPECT_EQ(cluster->told(1, all).answer.count, 0U);
+    } else {
+      EXPECT_EQ(told.answer.status, Status::kDenied);
+      for (const machine::Request& part : machine::split_around_record(all))
+        EXPECT_EQ(cluster->told(1, part).answer.count, 2U);
+    }
+    EXPECT_EQ(cluster->value_of(1, std::string(kRecordKey)), "old");
+  }
 }
 
 }  // namespace

@@ -29,6 +29,11 @@ class TimedCluster : public ReplicaCluster {
     any(node).programs().set_name({.place = 1}, "worker");
     return machine::LeaseId{told(node, machine::grant(time_to_live)).answer.value};
   }
+  machine::LeaseId grant_to_agent(std::uint16_t node) {
+    const machine::LeaseId id = grant(node, seconds(3));
+    EXPECT_TRUE(is_ok(told(node, machine::put("ringroad/agents/name/worker", "", id))));
+    return id;
+  }
   bool has(machine::LeaseId id) { return state().registry.leases().find(id) != nullptr; }
 
   void go_down_for(Nanos time) {
@@ -44,9 +49,10 @@ class TimedCluster : public ReplicaCluster {
     run_for(seconds(2));
     return now() - state().clock;
   }
-  // As SIGTERM.
-  void stop(std::uint16_t node) {
+  // As SIGUSR2.
+  void stop_for_restart(std::uint16_t node) {
     replica(node).leave();
+    replica(node).announce_restart();
     run_until([&] { return !replica(node).is_announcing_restart(); }, "the announcement",
               seconds(1));
     kill(node);
@@ -80,7 +86,7 @@ TEST(Downtime, CountsWhenAllNodesWereStoppedInTurn) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     TimedCluster cluster(3, seed);
     for (const std::uint16_t node : cluster.ids) {
-      cluster.stop(node);
+      cluster.stop_for_restart(node);
       cluster.run_for(milliseconds(static_cast<std::int64_t>(seed * seed)));
     }
     cluster.skip(kHour);
@@ -193,7 +199,7 @@ TEST(Downtime, ANewMemberTakesPartAndARemovedOneDoesNot) {
 
 TEST(Downtime, ARestoreForgetsTheClocks) {
   TimedCluster cluster;
-  cluster.stop(3);
+  cluster.stop_for_restart(3);
   machine::State& state = const_cast<machine::State&>(cluster.state());
   machine::begin_new_history(state, bytes_in("backup"), {NodeId{1}});
   EXPECT_TRUE(state.cluster.clocks.calibrated.empty());
@@ -253,16 +259,16 @@ TEST(Downtime, NoEntryEverAgesFasterThanRealTime) {
   }
 }
 
-TEST(PlannedRestart, LeasesLastUntilTheNodeIsBackAndOneTimeToLiveMore) {
+TEST(PlannedRestart, AgentsLeasesLastUntilTheNodeIsBackAndOneTimeToLiveMore) {
   for (const std::uint16_t nodes : std::vector<std::uint16_t>{1, 3}) {
     for (const Nanos away : {seconds(1), seconds(10), kRestartTimeMax - seconds(1)}) {
       TimedCluster cluster(nodes);
       const std::uint16_t node = cluster.leader();
-      const machine::LeaseId lease = cluster.grant(node, seconds(3));
+      const machine::LeaseId lease = cluster.grant_to_agent(node);
       const machine::ClientId session{
           cluster.told(node, machine::open_session(seconds(3))).answer.value};
       cluster.run_for(seconds(2));
-      cluster.stop(node);
+      cluster.stop_for_restart(node);
       cluster.run_for(away);
       cluster.start(node);
       cluster.run_for(milliseconds(2900));
@@ -278,8 +284,8 @@ TEST(PlannedRestart, LeasesLastUntilTheNodeIsBackAndOneTimeToLiveMore) {
 TEST(PlannedRestart, ANodeThatStaysAwayOrIsRemovedLosesItsLeases) {
   for (const bool is_removed : {false, true}) {
     TimedCluster cluster;
-    const machine::LeaseId lease = cluster.grant(3, seconds(3));
-    cluster.stop(3);
+    const machine::LeaseId lease = cluster.grant_to_agent(3);
+    cluster.stop_for_restart(3);
     cluster.run_for(is_removed ? seconds(10) : kRestartTimeMax);
     EXPECT_TRUE(cluster.has(lease));
     if (is_removed) cluster.await(cluster.ask(1, {raft::ConfChangeType::kRemoveNode, NodeId{3}}));
@@ -288,16 +294,31 @@ TEST(PlannedRestart, ANodeThatStaysAwayOrIsRemovedLosesItsLeases) {
   }
 }
 
-TEST(PlannedRestart, ACrashADrainAndServicesGetNoExtraTime) {
-  TimedCluster cluster(5);
-  const std::array leases = {cluster.grant(2, seconds(3)), cluster.grant(3, seconds(3)),
-                             cluster.grant(4, seconds(3))};
-  EXPECT_TRUE(is_ok(cluster.told(4, machine::put("ringroad/service/00001", "{}", leases[2]))));
-  cluster.stop(4);
-  cluster.replica(3).drain(true);
-  cluster.kill(2);
-  cluster.run_for(seconds(4));
-  for (const machine::LeaseId lease : leases) EXPECT_FALSE(cluster.has(lease));
+TEST(PlannedRestart, ACrashADrainAndAPlainStopHoldNothing) {
+  for (const std::string_view end : {"crash", "drain", "stop"}) {
+    TimedCluster cluster;
+    const machine::LeaseId lease = cluster.grant_to_agent(3);
+    if (end != "crash") cluster.replica(3).drain(true);
+    if (end == "stop") cluster.replica(3).leave();
+    cluster.run_for(seconds(1));
+    if (end != "drain") cluster.kill(3);
+    cluster.run_for(seconds(3));
+    EXPECT_FALSE(cluster.has(lease)) << end;
+  }
+}
+
+TEST(PlannedRestart, LocksAndServicesEndWithTheirOwnLeases) {
+  for (const std::string_view key : {"lock", "ringroad/service/00001"}) {
+    TimedCluster cluster;
+    const std::uint16_t node = cluster.follower();
+    const machine::LeaseId lease = cluster.grant(node, seconds(3));
+    EXPECT_TRUE(is_ok(cluster.told(node, machine::put(key, "", lease))));
+    cluster.stop_for_restart(node);
+    cluster.run_for(milliseconds(2500));
+    EXPECT_TRUE(cluster.has(lease)) << key;
+    cluster.run_for(seconds(1));
+    EXPECT_FALSE(cluster.has(lease)) << key;
+  }
 }
 
 TEST(PlannedRestart, OnlyAForwardingNodeItselfMayAnnounceOne) {

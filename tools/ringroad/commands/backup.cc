@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "consensus/machine/record_keys.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-log/backup_file.h"
@@ -140,19 +141,26 @@ absl::StatusOr<ExitCode> back_up(Session& session, const Given& given) {
                            reader.cluster(), " at revision ", reader.revision(), "\n"));
 }
 
+// Apart from the cluster's record, which even a new cluster has.
 absl::StatusOr<bool> has_keys(Session& session) {
-  const auto first = ask_consensus(session, "registry.range", {{"prefix", ""}, {"limit", 1}});
-  if (!first.ok()) return first.status();
-  return !list_of(*first, "keys").empty();
+  json params = {{"prefix", ""}, {"limit", 1}};
+  for (;; params["from"] = machine::kRecordKeysEnd) {
+    const auto first = ask_consensus(session, "registry.range", params);
+    if (!first.ok()) return first.status();
+    const json& keys = list_of(*first, "keys");
+    if (keys.empty()) return false;
+    if (!text_of(keys.front(), "key").starts_with(machine::kRecordKeys)) return true;
+  }
 }
 
-// Writes the keys without a lease, many with each request.
+// Writes the keys that have no lease and are not the old cluster's record, many with each request.
 class RegistryWriter {
  public:
   RegistryWriter(Session& session, const RegistryBackup& backup)
       : session_(session), progress_(session) {
     for (const auto& [key, item] : backup.keys) {
-      if (item.lease == 0) items_.push_back({&key, &item.value});
+      if (item.lease == 0 && !key.starts_with(machine::kRecordKeys))
+        items_.push_back({&key, &item.value});
     }
   }
 
