@@ -16,9 +16,9 @@ cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, 
 # The port over the kernel's UDP sockets.
 udp_lib = static_library('udp_port',
   'udp/backlog.cc', 'udp/port.cc', 'udp/queue.cc', 'udp/receiver.cc', 'udp/sender.cc',
-  'udp/socket.cc',
+  'udp/carrier_watch.cc', 'udp/socket.cc',
   cpp_args: fast_path_arguments,
-  dependencies: [base_dep, net_dep, cards_dep, dpdk_dep])
+  dependencies: [base_dep, net_dep, cards_dep, dpdk_dep, threads_dep])
 
 # Ports: memif, sockets and DPDK's ethdevs behind one interface.
 vdev_bus_dep = cxx.find_library('rte_bus_vdev')

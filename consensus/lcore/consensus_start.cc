@@ -25,10 +25,11 @@ absl::Status no_log(const LcoreConfig& config, absl::string_view why) {
   const auto node = config.replica.raft.id.value;
   return refuse(
       config, absl::StatusCode::kNotFound,
-      absl::StrCat(why, "; fix: ringroad log format makes the log of a new node. If node ", node,
-                   " was a member before: first ringroad cluster remove ", node,
-                   " at another node, then ringroad log format --join, ringroad cluster add ", node,
-                   " and ringroad cluster promote ", node));
+      absl::StrCat(
+          why, "; fix: ringroad log format makes the log of a new node. If node ", node,
+          " was a member before: first ringroad cluster remove ", node,
+          " --keep-access at another node, then ringroad log format --join, ringroad cluster add ",
+          node, " and ringroad cluster promote ", node));
 }
 
 // Checks that the folder belongs to this node, cluster and mode.

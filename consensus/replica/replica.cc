@@ -22,8 +22,8 @@ std::string admit_anew(NodeId self, bool is_byzantine) {
   const std::string node = absl::StrCat(self.value);
   return absl::StrCat(
       "; fix, while a majority of the others runs: ringroad cluster remove ", node,
-      ", an empty directory, ringroad log format --join, a start of this node, then ringroad "
-      "cluster add ",
+      " --keep-access, an empty directory, ringroad log format --join, a start of this node, then "
+      "ringroad cluster add ",
       node, " and, when it has caught up, ringroad cluster promote ", node);
 }
 

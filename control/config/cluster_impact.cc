@@ -85,7 +85,7 @@ class ImpactCheck {
       refuse("/consensus/directory", absl::StrCat("this node is a voter, and its log is in ", log),
              absl::StrCat("stop the node, move the log, edit the file, and start the node; or "
                           "first run ringroad cluster remove ",
-                          running_.local_node.node_id.value));
+                          running_.local_node.node_id.value, " --keep-access"));
     }
   }
 

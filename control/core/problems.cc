@@ -321,7 +321,7 @@ class Finder : ProblemFinder {
           "it is a member of consensus, but runs none; fix: set its /consensus/directory again "
           "and restart it, or remove it from the members",
           {at_node("config show", node.node),
-           absl::StrCat("ringroad cluster remove ", node.node.value)});
+           absl::StrCat("ringroad cluster remove ", node.node.value, " --keep-access")});
     }
   }
 

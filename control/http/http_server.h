@@ -81,7 +81,7 @@ class HttpServer : public std::enable_shared_from_this<HttpServer> {
 
 // "localhost", or an address of 127.0.0.0/8.
 bool is_loopback_name(std::string_view host);
-// "127.0.0.1:9090" or "[::1]:9090"
+// "127.0.0.1:8901" or "[::1]:8901"
 std::string endpoint_text(const asio::ip::tcp::endpoint& place);
 
 }  // namespace ringroad::control

@@ -1,10 +1,7 @@
 // Answers are made in turn, each followed by a pause as long as it took. So scrapers cannot keep
 // the loop from its other work. Probes cost little, and do not wait behind them.
-//
-// A port that is taken is no reason not to start: the next free one of a few is.
 #include "control/metrics/metrics_server.h"
 
-#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -30,7 +27,7 @@ constexpr char kExpositionFormat[] = "text/plain; version=0.0.4; charset=utf-8";
 constexpr char kNotHere[] =
     "The page is for users of this machine, as http://127.0.0.1:PORT/page. From elsewhere:\n"
     "https://HOST:PORT/page of /control/remote/listen, with a viewer's certificate, or\n"
-    "ssh -L 9090:127.0.0.1:PORT HOST, then http://127.0.0.1:9090/page\n";
+    "ssh -L 8901:127.0.0.1:PORT HOST, then http://127.0.0.1:8901/page\n";
 constexpr char kIndex[] =
     "Ringroad node\n"
     "/page      the node and its cluster, live; for users of this machine\n"
@@ -105,7 +102,7 @@ absl::StatusOr<tcp::endpoint> parse_place(std::string_view listen) {
   if (place) return tcp::endpoint(asio::ip::make_address(to_string(place->address)), place->port);
   return absl::InvalidArgumentError(absl::StrFormat(
       "metrics: \"%s\" is no place to listen at; an address, a colon and a port are, as in "
-      "127.0.0.1:9090 or [::]:9090",
+      "127.0.0.1:8901 or [::]:8901",
       listen));
 }
 
@@ -122,7 +119,6 @@ struct MetricsServer::Impl final : HttpServer {
   Turns answers;
   Nanos next_answer;
   std::string place;
-  bool has_moved = false;
 };
 
 asio::awaitable<void> MetricsServer::Impl::answer(VisitPointer visit, std::string request) {
@@ -145,24 +141,16 @@ absl::StatusOr<std::unique_ptr<MetricsServer>> MetricsServer::start(asio::io_con
   const auto asked = parse_place(listen);
   if (!asked.ok()) return asked.status();
   auto impl = std::make_shared<Impl>(loop, source);
-  const int ports = asked->port() == 0 ? 1 : std::min<int>(kPortsMax, 0x10000 - asked->port());
-  tcp::endpoint place = *asked;
-  asio::error_code error;
-  for (int i = 0; i < ports; ++i) {
-    place.port(static_cast<std::uint16_t>(asked->port() + i));
-    error = impl->listen(place);
-    impl->has_moved = i > 0;
-    if (error != asio::error::address_in_use) break;
-  }
+  const asio::error_code error = impl->listen(*asked);
   if (error == asio::error::address_in_use) {
-    return absl::ResourceExhaustedError(absl::StrFormat(
-        "metrics: cannot listen at %s nor at a port up to %d; \"metrics\": {\"listen\": ...} in "
-        "the configuration chooses another",
-        endpoint_text(*asked), place.port()));
+    return absl::ResourceExhaustedError(
+        absl::StrFormat("metrics: another program or node listens at %s; fix: set /metrics/listen "
+                        "to a free port, or to auto",
+                        endpoint_text(*asked)));
   }
   if (error) {
-    return absl::UnavailableError(
-        absl::StrFormat("metrics: cannot listen at %s: %s", endpoint_text(place), error.message()));
+    return absl::UnavailableError(absl::StrFormat("metrics: cannot listen at %s: %s",
+                                                  endpoint_text(*asked), error.message()));
   }
   impl->place = impl->address();
   return std::unique_ptr<MetricsServer>(new MetricsServer(std::move(impl)));
@@ -173,7 +161,5 @@ MetricsServer::MetricsServer(std::shared_ptr<Impl> impl) : impl_(std::move(impl)
 MetricsServer::~MetricsServer() { impl_->close(); }
 
 const std::string& MetricsServer::address() const { return impl_->place; }
-
-bool MetricsServer::has_moved() const { return impl_->has_moved; }
 
 }  // namespace ringroad::control

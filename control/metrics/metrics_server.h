@@ -32,11 +32,9 @@ class MetricsServer {
   static constexpr std::size_t kClientsMax = HttpServer::kClientsMax;
   static constexpr int kPatienceMs = HttpServer::kPatienceMs;
   static constexpr std::size_t kRequestBytesMax = kHttpRequestBytesMax;
-  static constexpr int kPortsMax = 64;  // tried, the asked one among them
 
-  // Listens at `listen` ("address:port", as the configuration has it). Where that port is taken,
-  // the next ones are tried, so that nodes of one host take consecutive ports; port 0 lets the
-  // kernel choose. `source` outlives the server.
+  // Listens at `listen` ("address:port", as the configuration has it). Port 0 lets the kernel
+  // choose. A port that is taken gives ResourceExhausted. `source` outlives the server.
   static absl::StatusOr<std::unique_ptr<MetricsServer>> start(asio::io_context& loop,
                                                               const std::string& listen,
                                                               SnapshotSource& source);
@@ -45,10 +43,8 @@ class MetricsServer {
   MetricsServer(const MetricsServer&) = delete;
   MetricsServer& operator=(const MetricsServer&) = delete;
 
-  // Where it listens in fact: "127.0.0.1:9091".
+  // Where it listens in fact: "127.0.0.1:8901".
   const std::string& address() const;
-  // That address is not the one asked for: somebody else has it.
-  bool has_moved() const;
 
  private:
   struct Impl;

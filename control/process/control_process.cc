@@ -156,12 +156,7 @@ absl::Status ControlProcess::start() {
     log_.info("remote access", {{"listen", remote_->address()}});
   }
   if (!config.metrics.listen.empty()) {
-    auto metrics = MetricsServer::start(loop_, config.metrics.listen, *this);
-    if (!metrics.ok()) return metrics.status();
-    metrics_ = *std::move(metrics);
-    log_.info(metrics_->has_moved() ? "metrics: the port asked for is taken, so the next free one"
-                                    : "metrics",
-              {{"listen", metrics_->address()}});
+    if (auto status = serve_metrics(config); !status.ok()) return status;
   }
   asio::co_spawn(loop_, channel_.run(), rethrow);
   asio::co_spawn(loop_, keep_time(), rethrow);
@@ -240,6 +235,24 @@ asio::awaitable<void> ControlProcess::keep_balance() {
     balancing_.tick(monotonic_now());
     co_await wait_for(balance_, until_beat(kBalancePause, monotonic_now()));
   }
+}
+
+// Another cluster on this host may have the default port. The next ports are those of other node
+// ids, whose probes must not reach this node, so the kernel then chooses one.
+absl::Status ControlProcess::serve_metrics(const NodeConfig& config) {
+  const bool is_automatic = config.metrics.listen == MetricsConfig::kAutomatic;
+  const std::string listen =
+      is_automatic ? default_metrics_listen(config.local_node.node_id) : config.metrics.listen;
+  auto metrics = MetricsServer::start(loop_, listen, *this);
+  if (is_automatic && absl::IsResourceExhausted(metrics.status())) {
+    log_.write(LogLevel::kWarning, "metrics: the default port is taken, so the kernel chooses one",
+               {{"taken", listen}});
+    metrics = MetricsServer::start(loop_, "127.0.0.1:0", *this);
+  }
+  if (!metrics.ok()) return metrics.status();
+  metrics_ = *std::move(metrics);
+  log_.info("metrics", {{"listen", metrics_->address()}});
+  return absl::OkStatus();
 }
 
 void ControlProcess::tick() {

@@ -81,6 +81,7 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   asio::awaitable<std::uint64_t> ask_voters();
   asio::awaitable<void> keep_balance();
   asio::awaitable<void> read_file_again();
+  absl::Status serve_metrics(const NodeConfig& config);
   void tick();
   void publish_own_record(Nanos now);
   void update_services();

@@ -324,7 +324,9 @@ struct ControlConfig {  // /control
 
 struct MetricsConfig {  // /metrics
   // "address:port" to serve HTTP at; empty: not at all. Port 0 lets the kernel choose.
-  std::string listen = "127.0.0.1:9090";
+  // kAutomatic stands for default_metrics_listen().
+  static constexpr char kAutomatic[] = "auto";
+  std::string listen = kAutomatic;
 
   static void for_each_key(auto&& key) { key("listen", &MetricsConfig::listen); }
 };
@@ -544,6 +546,8 @@ std::string print_started_config(const NodeConfig& config);
 std::string runtime_directory();
 std::string default_host_socket(NodeId node);
 std::string default_control_socket(NodeId node);
+// "127.0.0.1:8901" for node 1, so that the nodes of one host do not share a port.
+std::string default_metrics_listen(NodeId node);
 std::string default_tls_directory(NodeId node);
 
 }  // namespace ringroad

@@ -10,6 +10,11 @@ std::string default_host_socket(NodeId node) {
   return host::socket_in(runtime_directory(), node, host::kHostSuffix);
 }
 
+std::string default_metrics_listen(NodeId node) {
+  constexpr int kPortBase = 8'900;
+  return "127.0.0.1:" + std::to_string(kPortBase + node.value);
+}
+
 std::string default_control_socket(NodeId node) {
   return host::socket_in(runtime_directory(), node, host::kControlSuffix);
 }

@@ -6,6 +6,7 @@
 #include "dataplane/base/limits.h"
 #include "dataplane/system/text.h"
 #include "drivers/kernel_interface.h"
+#include "drivers/udp/carrier_watch.h"
 #include "drivers/udp/queue.h"
 
 namespace ringroad {
@@ -45,23 +46,30 @@ class UdpPort final : public Port {
       }
       add_for_discovery(udp_port::open_group_socket(local.address));
     }
+    if (const absl::Status status = carrier_.start(options_.local); !status.ok()) {
+      fall_short(cat("carrier: ", message_of(status)));
+    }
     is_started_ = true;
     return absl::OkStatus();
   }
 
   void stop() override {
     is_started_ = false;
+    carrier_.stop();
     for (udp_port::Queue& queue : queues_) queue.close();
   }
 
   std::uint16_t queue_count() const override { return options_.queues; }
   PortQueue& queue(std::uint16_t index) override { return queues_[index]; }
   std::uint32_t service(Nanos /*now*/) override { return 0; }
-  // The kernel may route over any interface, so no single carrier matters.
-  bool is_link_up() const override { return is_started_; }
+  bool is_link_up() const override { return is_started_ && carrier_.has_carrier(); }
   MacAddress mac() const override { return options_.mac; }
   const PortCapabilities& capabilities() const override { return capabilities_; }
-  PortStatistics statistics() const override { return queues_.front().statistics(); }
+  PortStatistics statistics() const override {
+    PortStatistics statistics = queues_.front().statistics();
+    statistics.link_changes = carrier_.changes();
+    return statistics;
+  }
 
  private:
   absl::Status open_for_frames(const IpEndpoint& local) {
@@ -97,6 +105,7 @@ class UdpPort final : public Port {
   const UdpPortOptions options_;
   std::deque<udp_port::Queue> queues_;
   PortCapabilities capabilities_;
+  udp_port::CarrierWatch carrier_;
   bool is_started_ = false;
 };
 

@@ -129,11 +129,18 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
         **sizes, **consensus, **port,
         control={"socket": deployment.control_socket_of(node), "group": "",
                  "audit": {"file": deployment.log_of(f"node-{node}-audit")},
-                 **(remote if deployment.ports_lock else {})},
-        metrics={"listen": "127.0.0.1:9090"})
+                 **(remote if deployment.ports_lock else {})})
 
 
 # ---- processes ----
+
+def _drop_shared_metrics_port(path: str) -> None:
+    """Release 0.5.0 gave all nodes of a local cluster one port, and let them move to the next."""
+    with contextlib.suppress(OSError, ValueError):
+        document = json.loads(read_text(path))
+        if document.pop("metrics", None) == {"listen": "127.0.0.1:9090"}:
+            node_files.replace(path, document)
+
 
 def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLANE) -> None:
     node = node_of(name)
@@ -152,6 +159,8 @@ def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLAN
     if deployment.dry_run:
         say(f"would start  {' '.join(command)}")
         return
+    if name.endswith("-control") and not deployment.is_single:
+        _drop_shared_metrics_port(deployment.config_of(node))
     installing.prepare(deployment)
     deployment.launch(name, command)
     if nice and (process := deployment.process(name)):

@@ -181,7 +181,7 @@ def test_the_member_with_the_last_copy_goes_only_by_force(scene):
     wait(lambda: reason in cluster.ask(1, "cluster", "remove", 3, "--timeout", 2, code=None).text(),
          LONG, "a refusal")
     wait(lambda: "node 2: streams are under-replicated: it lacks" in problems(cluster), LONG, "it")
-    assert "node 2 lacks" in cluster.ask(1, "node", "drain", 1, code=1).text()
+    assert "node 2: streams are under" in cluster.ask(1, "node", "drain", 1, code=1).text()
     assert "topic news" in cluster.ask(1, "cluster", "backup", scene.path("file"), code=1).text()
     assert not list(pathlib.Path(scene.directory).glob("file*"))
     assert reason in cluster.ask(1, "cluster", "remove", 3, "--force", "--timeout", 5).text()

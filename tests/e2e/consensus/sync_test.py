@@ -64,6 +64,7 @@ def test_a_member_needs_a_quorum_and_whole_streams_but_not_all_links(scene):
 
     cluster.kill(2)
     cluster.expect(1, "it has no quorum")
+    cluster.expect(1, "it has no quorum", "/readyz")
     cluster.start(2, 3)
     cluster.expect(1, IN_SYNC)
 
@@ -129,6 +130,7 @@ def test_the_only_node_with_links_to_all_is_neither_drained_nor_removed(scene):
 def test_a_learner_is_in_sync_but_not_as_a_voter(scene):
     cluster = Probed(scene, count=2, members=1)
     cluster.expect(2, "it has no quorum")
+    cluster.expect(2, "it has no quorum", "/readyz")  # although all its links are up
     cluster.expect_unsynced({})
     cluster.ask(1, "cluster", "add", 2)
     cluster.expect(2, IN_SYNC)

@@ -115,8 +115,8 @@ def test_a_change_of_members_and_leases_that_wait_are_named_until_they_go_on(sce
     cluster.expect_named(1, "leases_still", "the time of leases has stood still")
     # What was named may have been the change of the command that ended.
     wait(lambda: cluster.tells(1, "change_waits"), 60, "the metric", removal)
-    wait(lambda: "warning: a change of the members" in cluster.http(1, "/readyz"), 60, "/readyz",
-         removal)  # fmt: skip
+    wait(lambda: "warning: node 1: a change of the members" in cluster.http(1, "/readyz"), 60,
+         "/readyz", removal)  # fmt: skip
     wait(lambda: "a change of the members" in cluster.doctor(1), 60, "doctor", removal)
     wait(lambda: cluster.status(1)["change_waits_seconds"] > 3, 60, "raft status", removal)
     second = cluster.ask(1, "cluster", "remove", 2, "--timeout", 1, code=1)

@@ -13,25 +13,25 @@ def _buckets(metric, edges):
             for edge, healthy, faulty in edges]  # fmt: skip
 
 
+def _problem(name):
+    return [(f'dist_problem{{node="1",instance="a:1",problem="{name}"}}', OFF, ON)]
+
+
 # By alert: the series, its healthy values, and those of the fault.
 FAULTS = {
     "RingroadControlDown": [
         ('up{job="nodes",instance="a:9090"}', ON, OFF),
         ('up{job="others",instance="b:1"}', ON, OFF),
         ('dist_node_info{job="nodes",instance="a:9090",node="1"}', ON, "1x4 _x36")],
-    "RingroadNoDataplane": [('dist_dataplane_attached{node="1"}', ON, OFF)],
+    "RingroadNoDataplane": _problem("dataplane_stuck"),
     "RingroadLinkDown": [('dist_link_up{node="1",peer="2"}', ON, OFF)],
     "RingroadNoQuorum": [('dist_partition_lacks_quorum{node="1"}', OFF, ON)],
     "RingroadLinkFlaps": [('dist_link_sessions_total{node="1",peer="2"}', STAYS, "1+1x40")],
-    "RingroadFramesLost": [
-        ('dist_link_frames_lost_total{node="1",peer="2"}', "0+1x40", "0+30x40"),
-        ('dist_link_frames_total{node="1",peer="2",type="sent"}', "0+1500x40", "0+1500x40")],
+    "RingroadFramesLost": _problem("loss"),
     "RingroadFramesDamaged": [
         ('dist_drops_total{node="1",layer="frame",reason="checksum"}', STAYS, GROWS)],
-    "RingroadNoReceiver": [
-        ('dist_drops_total{node="1",layer="message",reason="no_receiver"}', STAYS, GROWS)],
-    "RingroadPeerSlow": [
-        ('dist_link_stalled_priorities{node="1",peer="2",reason="byte_credit"}', OFF, ON)],
+    "RingroadNoReceiver": _problem("no_receiver"),
+    "RingroadPeerSlow": _problem("link_waits"),
     "RingroadProgramViolations": [
         ('dist_application_violations_total{node="1",application_id="3"}', STAYS, GROWS)],
     "RingroadBuffersLow": [('dist_packet_buffers{node="1"}', "8192x40", "8192x40"),
@@ -45,19 +45,19 @@ FAULTS = {
         ('dist_raft_has_leader{node="1",instance="b:1"}', ON, ON),
         ('dist_node_info{node="1",instance="a:1",cluster="a"}', ON, ON),
         ('dist_node_info{node="1",instance="b:1",cluster="b"}', ON, ON)],
-    "RingroadConsensusStopped": [('dist_raft_stopped{node="1"}', OFF, ON)],
+    "RingroadConsensusStopped": _problem("consensus_stopped"),
     "RingroadNodesDisagree": [('dist_problem{node="1",problem="state_differs"}', OFF, ON),
                               ('dist_problem{node="1",problem="settings_differ"}', ON, ON)],
-    "RingroadCommitsStalled": [('dist_problem{node="1",problem="commit_stalled"}', OFF, ON)],
+    "RingroadCommitsStalled": _problem("commit_stalled"),
     "RingroadSettingsDiffer": [  # none during a rolling change
         ('dist_problem{node="1",problem="settings_differ"}', "1x16 0x24", ON)],
-    "RingroadDiskFull": [('dist_raft_wants_room{node="1"}', OFF, ON)],
-    "RingroadFilesLost": [('dist_problem{node="1",problem="files_lost"}', OFF, ON)],
-    "RingroadMemberBehind": [('dist_problem{node="1",problem="behind"}', OFF, ON)],
-    "RingroadLeasesStill": [('dist_problem{node="1",problem="leases_still"}', OFF, ON)],
-    "RingroadMemberChangeWaits": [('dist_problem{node="1",problem="change_waits"}', OFF, ON)],
-    "RingroadSnapshotDamaged": [('dist_problem{node="1",problem="snapshot_damaged"}', OFF, ON)],
-    "RingroadLeaderChanges": [('dist_raft_leader_elections_total{node="1"}', STAYS, "1+1x40")],
+    "RingroadDiskFull": _problem("no_room"),
+    "RingroadFilesLost": _problem("files_lost"),
+    "RingroadMemberBehind": _problem("behind"),
+    "RingroadLeasesStill": _problem("leases_still"),
+    "RingroadMemberChangeWaits": _problem("change_waits"),
+    "RingroadSnapshotDamaged": _problem("snapshot_damaged"),
+    "RingroadLeaderChanges": _problem("leader_changes"),
     "RingroadDiskSlow": _buckets("dist_raft_log_write_seconds", (
         ("0.001", GROWS, OFF), ("0.1", GROWS, GROWS), ("+Inf", GROWS, GROWS))),
     "RingroadWorkNotTaken": [  # one alert for two members, and none for letters that wait
@@ -78,31 +78,17 @@ FAULTS = {
         ('dist_stream_bytes_max{node="1",instance="a:1",kind="dead_letters",stream="jobs"}',
          "100+0x40", "100+0x40"),
         ('dist_node_info{node="1",instance="a:1",cluster="a"}', ON, ON)],
-    "RingroadStreamsChecking": [
-        ('dist_streams_state{node="1",state="checking"}', OFF, ON)],
-    "RingroadStreamsRepairing": [
-        ('dist_streams_state{node="1",state="repairing"}', OFF, ON)],
-    "RingroadStreamsUnderReplicated": [
-        ('dist_streams_state{node="1",state="under_replicated"}', OFF, ON)],
-    "RingroadStreamsLost": [
-        ('dist_streams_state{node="1",state="lost"}', OFF, ON)],
-    "RingroadStreamsDiskFull": [
-        ('dist_streams_state{node="1",state="disk_full"}', OFF, ON)],
-    "RingroadStreamsLimitReached": [
-        ('dist_streams_state{node="1",state="limit_reached"}', OFF, ON)],
-    "RingroadTableNearlyFull": [  # one alert for two members, and none without a limit
-        ('dist_table_used{node="1",instance="a:1",table="keys"}', "79x40", "80x40"),
-        ('dist_table_used{node="2",instance="a:2",table="keys"}', "79x40", "80x40"),
-        ('dist_table_limit{node="1",instance="a:1",table="keys"}', "100x40", "100x40"),
-        ('dist_table_limit{node="2",instance="a:2",table="keys"}', "100x40", "100x40"),
-        ('dist_table_used{node="1",instance="a:1",table="memory_bytes"}', STAYS, STAYS)],
-    "RingroadTableFull": [  # at once, and not if only delivery pauses
-        ('dist_table_used{node="1",instance="a:1",table="leases"}', "0x18 98x21", "0x18 99x21"),
-        ('dist_table_limit{node="1",instance="a:1",table="leases"}', "100x40", "100x40"),
-        ('dist_table_used{node="1",instance="a:1",table="running_jobs"}', "0x18 7x21", OFF),
-        ('dist_table_limit{node="1",instance="a:1",table="running_jobs"}', STAYS, STAYS)],
-    "RingroadMemberLies": [('dist_byzantine_accused_members{node="1"}', OFF, ON)],
-    "RingroadFalseSignatures": [('dist_byzantine_forging_peers{node="1"}', OFF, ON)],
+    "RingroadStreamsChecking": _problem("streams_checking"),
+    "RingroadStreamsRepairing": _problem("streams_repairing"),
+    "RingroadStreamsUnderReplicated": _problem("streams_missing"),
+    "RingroadStreamsLost": _problem("streams_lost"),
+    "RingroadStreamsDiskFull": _problem("streams_disk_full"),
+    "RingroadJobsWait": _problem("jobs_wait"),
+    "RingroadTableNearlyFull": _problem("table_nearly_full") + [  # one alert for two members
+        ('dist_problem{node="2",instance="a:2",problem="table_nearly_full"}', OFF, ON)],
+    "RingroadTableFull": _problem("table_full"),
+    "RingroadMemberLies": _problem("liar"),
+    "RingroadFalseSignatures": _problem("false_signatures"),
     "RingroadTurnsSkipped": [('dist_byzantine_windows_skipped_total{node="1"}', STAYS, GROWS)],
     "RingroadCertificateEnds": [('dist_certificate_expiry_timestamp_seconds{node="1"}',
                                  f"{30 * DAYS}x40", f"{10 * DAYS}x40")],

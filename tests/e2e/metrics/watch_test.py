@@ -197,8 +197,8 @@ def test_bad_disks_and_nodes_that_end_fire_their_alerts(scene):
         for number in range(5):
             cluster.ask("registry", "put", "color", number, "--node", 1)
     slow.unlink()
-    with cluster.fault("leadership is handed over six times", "RingroadLeaderChanges"):
-        for node in (1, 2, 1, 2, 1, 2):
+    with cluster.fault("leadership is handed over eight times", "RingroadLeaderChanges"):
+        for node in (1, 2) * 4:
             wait(lambda node=node: leads(cluster, node), 60, f"node {node} to lead")
     with cluster.fault("a flush fails", "RingroadConsensusStopped"):
         pathlib.Path(scene.path("log-3.broken")).touch()
@@ -289,8 +289,8 @@ def test_each_state_of_streams_fires_its_alert(scene):
             empty_files(node, 1)
         cluster.ask("topic", "follow", "news", "--from", "beginning", "--count", 1, "--node", 1,
                     "--timeout", 60)
-    with cluster.fault("100,000 topics are declared", "RingroadStreamsLimitReached",
-                       "RingroadTableNearlyFull", "RingroadTableFull"):
+    with cluster.fault("100,000 topics are declared", "RingroadTableNearlyFull",
+                       "RingroadTableFull"):
         as_agent(scene, "list(concurrent.futures.ThreadPoolExecutor(32).map("
                  "lambda n: me.declare('topic', f't{n}', timeout=60), range(99_999)))")
     wait(lambda: leads(cluster, 1), 60, "node 1 to lead")
@@ -335,11 +335,20 @@ def test_a_flooded_port_and_a_full_disk_fire_their_alerts(scene):
     cluster.await_alerts("packets for others flood the port", "RingroadLcoreBusy")
     if not has_disk:
         # So that the last test does not miss them.
-        Watched.fired.update(("RingroadDiskFull", "RingroadStreamsDiskFull"))
+        Watched.fired.update(("RingroadDiskFull", "RingroadStreamsDiskFull", "RingroadJobsWait"))
         raise Skip("a full disk: this machine mounts no tmpfs")
     cluster.ask("topic", "declare", "news", "--node", 1, "--timeout", 60)
+    cluster.ask("queue", "submit", "chores", "sweep", "--node", 1, "--timeout", 60)
     with cluster.fault("less than 128 MiB are free", "RingroadStreamsDiskFull"):
         pathlib.Path(disk, "half").write_bytes(bytes(130 << 20))
+    with cluster.fault("a job ends, and less than 64 MiB are free", "RingroadJobsWait"):
+        pathlib.Path(disk, "more").write_bytes(bytes(shutil.disk_usage(disk).free - (50 << 20)))
+        wait(lambda: cluster.prometheus.query(f"dist_streams_disk_free_bytes < {64 << 20}"), 60,
+             "the node to see it")
+        scene.offer_python_client()
+        scene.start("worker", *scene.python(), "-c", "import ringroad, signal\n"
+                    "me = ringroad.Agent('ben', 1, timeout=60)\n"
+                    "me.serve('chores', timeout=60)(lambda job: job.data)\nsignal.pause()")
     with cluster.fault("the disk of a log is full", "RingroadDiskFull"):
         fill(disk)
         scene.generator("consensus", "--node", cluster.configs[1], "--size", "32000", "--duration",

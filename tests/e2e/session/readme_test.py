@@ -143,7 +143,7 @@ def test_a_cluster_is_deployed_asked_and_ended_as_it_is_shown(scene):
                 elif command.startswith("curl"):
                     # Another test's node may have had the page's port when this one started.
                     node = json.loads(shell.run("ringroad node show --node 1 -j"))
-                    shell.run(command.replace("127.0.0.1:9090", node["metrics_listen"]))
+                    shell.run(command.replace("127.0.0.1:8901", node["metrics_listen"]))
                 elif command.endswith("&"):
                     shell.run(command)
                 elif " send " in command or "status" in command or " --node-id 1 " in command:

@@ -38,7 +38,7 @@ def test_a_stopped_dataplane_is_down_for_all_and_for_its_own_control(scene):
             links = session.result("link.list", "link", "show", "--node", "3")
             assert not links["links"] and links["problems"], links
             wait(lambda: http(address, "/readyz")[0] == 503, 20, "node 3 to be unready")
-            assert "does not move" in http(address, "/readyz")[1]
+            assert "has not moved" in http(address, "/readyz")[1]
             assert http(address, "/healthz")[0] == 200
             for command in (["ping", "2", "-c", "1"], ["capture", "-c", "1"],
                             ["link", "reset", "2"]):  # fmt: skip

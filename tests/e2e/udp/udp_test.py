@@ -121,6 +121,23 @@ def test_nodes_without_privileges_link_on_loopback(scene):
     assert "on a descriptor" in pair.dataplanes[1].text()
 
 
+def test_metrics_follow_the_node_id_and_never_take_the_port_of_another_node(scene):
+    host = Host(scene)
+
+    def start(name, node, **changes):
+        socket = scene.path(f"{name}.sock")
+        config = scene.config(node, (), control={"socket": socket, "group": ""}, **changes)
+        return scene.start(name, *host.prefix, scene.program(programs.CONTROL), "--config", config)
+
+    start("first", 2).wait_for("listen=127.0.0.1:8902")
+    second = start("second", 2)
+    second.wait_for("the default port is taken")
+    second.wait_for('msg="metrics" listen=127.0.0.1:')
+    assert "listen=127.0.0.1:89" not in second.text(), second.tail()
+    third = start("third", 3, metrics={"listen": "127.0.0.1:8902"})
+    assert third.finish() == 1 and "fix: set /metrics/listen" in third.text(), third.tail()
+
+
 def test_each_io_lcore_receives_its_lane_on_a_socket_of_its_own(scene):
     pair = Pair(scene, LOOPBACK, dataplane={"io_lcores": 2})
     harness.wait(lambda: pair.link(1)["lanes"] == 2, 20, "both lanes")
@@ -173,9 +190,12 @@ def test_strange_datagrams_are_counted_and_change_nothing(scene):
     pair.carries(sizes=["1024"])
 
 
-def test_a_link_returns_after_icmp_errors_and_a_missing_route(scene):
-    _, hosts = routed_hosts(scene)
-    pair = Pair(scene, ROUTED, hosts)
+def test_a_link_returns_after_a_lost_carrier_icmp_errors_and_a_missing_route(scene):
+    router, hosts = routed_hosts(scene)
+    pair = Pair(scene, ROUTED, hosts, **METRICS)
+    for state, is_up in (("down", 0), ("up", 1)):
+        router.run(f"ip link set to1 {state}")
+        harness.wait(lambda: pair.count(1, "dist_port_up") == is_up, 20, f"port {state}")
     pair.dataplanes[2].kill()
     harness.wait(lambda: re.search(r"IcmpInDestUnreachs +[1-9]", hosts[1].run("nstat -as")), 20,
                  "ICMP errors")

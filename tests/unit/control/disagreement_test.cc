@@ -131,7 +131,7 @@ TEST_F(Disagreements, BlameTheMemberWhoseStateDiffersFromTheMajority) {
   record(kOne).agreement = {.state_differs_from = bits({kTwo}), .state_equals = bits({kThree})};
   const auto blames_two = ElementsAre(
       AllOf(StartsWith("node 2: its replicated state differs from that of nodes 1 and 3; fix: "),
-            HasSubstr("ringroad cluster remove 2")));
+            HasSubstr("ringroad cluster remove 2 --keep-access")));
   EXPECT_THAT(texts_everywhere(), blames_two);
   record(kTwo).agreement = {.state_differs_from = bits({kOne, kThree})};
   record(kThree).agreement = {.state_differs_from = bits({kTwo}), .state_equals = bits({kOne})};
@@ -208,11 +208,12 @@ TEST_F(Disagreements, NameEachSettingWithItsValuesAndNodes) {
   record(kTwo).settings.values = {262'144, SettingValues::kDigest, 7};  // of a later release
   record(kThree).settings.values = {65'536, SettingValues::kDigest + 1, 8};
   record(kOutside).settings.values = {0, SettingValues::kDigest};
-  EXPECT_THAT(texts_everywhere(),
-              ElementsAre(StartsWith("node 2: /size differs between the nodes: 262144 on node 2; "
-                                     "65536 on nodes 1 and 3; fix: "),
-                          StartsWith("node 3: /rights differs between the nodes: one value on node "
-                                     "3; another on nodes 1, 2 and 4; fix: ")));
+  EXPECT_THAT(
+      texts_everywhere(),
+      ElementsAre(StartsWith("node 2: /size differs between the nodes: 262144 on node 2; "
+                             "65536 on nodes 1 and 3; fix: ringroad config set /size VALUE"),
+                  StartsWith("node 3: /rights differs between the nodes: one value on node "
+                             "3; another on nodes 1, 2 and 4; fix: ")));
   const Problem problem = find_problems(at(kOne).table, at(kOne).facts, now_).at(0);
   EXPECT_EQ(problem.severity, ProblemSeverity::kWarning);
   EXPECT_STREQ(problem.name(), "settings_differ");

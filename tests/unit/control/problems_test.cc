@@ -94,7 +94,7 @@ TEST_F(Problems, NameAMemberThatRunsWithoutConsensus) {
   EXPECT_TRUE(find().empty()) << "node 3 is no member, and node 2 has just started";
   facts_.members |= node_bit(kThree);
   EXPECT_STREQ(only().name(), "member_absent");
-  EXPECT_EQ(only().next.back(), "ringroad cluster remove 3");
+  EXPECT_EQ(only().next.back(), "ringroad cluster remove 3 --keep-access");
   summary.consensus = ConsensusPart::kFollower;
   tell(table_, summary, now_);
   EXPECT_TRUE(find().empty());

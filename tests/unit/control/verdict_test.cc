@@ -3,10 +3,13 @@
 
 #include <gtest/gtest.h>
 
+#include <fstream>
+#include <iterator>
 #include <set>
 
 #include "control/core/problems.h"
 #include "summaries.h"
+#include "tests/source_file.h"
 
 namespace ringroad::control {
 namespace {
@@ -150,6 +153,36 @@ TEST(ProblemRules, HaveUniqueNamesThatGossipCanCarry) {
   std::set<std::string> names;
   for (const ProblemRule& rule : problem_rules()) {
     EXPECT_TRUE(is_label(rule.name) && names.insert(rule.name).second) << rule.name;
+  }
+}
+
+std::string text_of_file(const char* path) {
+  std::ifstream file(source_file(path));
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+TEST(ProblemRules, AreInTheManualWithTheirFlags) {
+  const std::string page = text_of_file("tools/manual/troubleshooting.md");
+  const std::size_t table = page.find("| name | flags |");
+  for (const ProblemRule& rule : problem_rules()) {
+    SCOPED_TRACE(rule.name);
+    const std::string name = std::string("`") + rule.name + "`";
+    const std::size_t at = page.find(name, table);
+    ASSERT_NE(at, std::string::npos);
+    const std::size_t cell = page.find('|', at) + 1;
+    const std::string flags = page.substr(cell, page.find('|', cell) - cell);
+    EXPECT_EQ(flags.contains("unready"), rule.has(ProblemRule::kUnready));
+    EXPECT_EQ(flags.contains("unsynced"), rule.has(ProblemRule::kUnsynced));
+    EXPECT_EQ(flags.contains("blocks_stop"), blocks_stop(rule.name));
+    EXPECT_EQ(page.substr(at).starts_with(name + "†"), rule.has(ProblemRule::kUnlisted));
+  }
+}
+
+TEST(ProblemRules, SayWhichProblemsHaveAnAlert) {
+  const std::string alerts = text_of_file("tools/monitoring/alerts.py");
+  for (const ProblemRule& rule : problem_rules()) {
+    EXPECT_EQ(alerts.contains(std::string("\"") + rule.name + "\""), rule.has(ProblemRule::kAlerts))
+        << rule.name;
   }
 }
 

@@ -50,7 +50,6 @@ class Served {
   bool ok() const { return server_.ok(); }
   const absl::Status& status() const { return server_.status(); }
   const std::string& address() const { return (*server_)->address(); }
-  bool has_moved() const { return (*server_)->has_moved(); }
 
  private:
   asio::io_context loop_{1};
@@ -91,7 +90,6 @@ TEST(MetricsServer, LetsTheKernelChooseAPortAndTellsWhich) {
   const auto server = started("127.0.0.1:0", sample);
   ASSERT_NE(server, nullptr);
   EXPECT_NE(port_of(*server), 0);
-  EXPECT_FALSE(server->has_moved());
   EXPECT_TRUE(answer_to("GET /healthz HTTP/1.0\r\n\r\n", *server).ends_with("\r\n\r\nok\n"));
 }
 
@@ -156,33 +154,13 @@ TEST(TcpUser, HoldsTheClientsEndAndIsNobodyWhereThatIsNotCertain) {
             std::nullopt);
 }
 
-TEST(MetricsServer, TakesThePortItIsAskedForWhenItIsFree) {
-  Sample sample;
-  std::uint16_t port = 0;
-  std::unique_ptr<Served> server;
-  // Another process may take the port in between, but not each time.
-  for (int tries = 0; tries < 5 && (server == nullptr || server->has_moved()); ++tries) {
-    port = Taken().port();
-    server = started(at(port), sample);
-    ASSERT_NE(server, nullptr);
-  }
-  EXPECT_EQ(server->address(), at(port));
-  EXPECT_FALSE(server->has_moved());
-}
-
-TEST(MetricsServer, TakesTheNextFreePortWhenSomebodyHasTheOneAskedFor) {
+TEST(MetricsServer, FailsInsteadOfMovingWhenItsPortIsTaken) {
   Sample sample;
   const Taken taken;
-  const std::uint16_t port = taken.port();
-  const auto first = started(at(port), sample);
-  const auto second = started(at(port), sample);
-  ASSERT_NE(first, nullptr);
-  ASSERT_NE(second, nullptr);
-  EXPECT_TRUE(first->has_moved());
-  EXPECT_TRUE(second->has_moved());
-  EXPECT_GT(port_of(*first), port);
-  EXPECT_GT(port_of(*second), port_of(*first));
-  EXPECT_LT(port_of(*second), port + MetricsServer::kPortsMax);
+  const Served server(at(taken.port()), sample);
+  ASSERT_TRUE(absl::IsResourceExhausted(server.status())) << server.status();
+  EXPECT_NE(server.status().message().find(at(taken.port()) + "; fix: set /metrics/listen"),
+            std::string::npos);
 }
 
 TEST(MetricsServer, RefusesWhatIsNoPlaceToListenAt) {
@@ -195,7 +173,7 @@ TEST(MetricsServer, RefusesWhatIsNoPlaceToListenAt) {
     EXPECT_EQ(server.status().message(),
               std::string("metrics: \"") + listen +
                   "\" is no place to listen at; an address, a colon and a port are, as in "
-                  "127.0.0.1:9090 or [::]:9090");
+                  "127.0.0.1:8901 or [::]:8901");
   }
 }
 
@@ -208,27 +186,14 @@ TEST(MetricsServer, SaysWhyItCannotListenAtAnAddressOfSomebodyElse) {
             "metrics: cannot listen at 192.0.2.1:9090: Cannot assign requested address");
 }
 
-TEST(MetricsServer, SaysSoWhenEveryPortUpToTheLastIsTaken) {
-  Sample sample;
-  asio::io_context loop;
-  tcp::acceptor taken(loop, tcp::v4());
-  asio::error_code ignored;  // somebody else has it, which serves as well
-  taken.bind(loopback(65'535), ignored);
-  taken.listen(1, ignored);
-  const Served server("127.0.0.1:65535", sample);
-  ASSERT_FALSE(server.ok());
-  EXPECT_EQ(server.status().message(),
-            "metrics: cannot listen at 127.0.0.1:65535 nor at a port up to 65535; \"metrics\": "
-            "{\"listen\": ...} in the configuration chooses another");
-}
-
 TEST(MetricsServer, PrintsNothingWhateverHappens) {
   testing::internal::CaptureStdout();
   testing::internal::CaptureStderr();
   {
     Sample sample;
     const Taken taken;
-    const auto server = started(at(taken.port()), sample);
+    EXPECT_FALSE(Served(at(taken.port()), sample).ok());
+    const auto server = started("127.0.0.1:0", sample);
     ASSERT_NE(server, nullptr);
     answer_to("\x01\x02 garbage\r\n\r\n", *server);
   }

@@ -1,5 +1,7 @@
 // Whether the node can prove who it is to others: its files, their rights, dates and clock, judged
 // as another node would.
+#include <unistd.h>
+
 #include <filesystem>
 
 #include "control/state/restart_commands.h"
@@ -27,8 +29,9 @@ void check_certificate(const Machine& machine, Findings& findings) {
   const auto read = control::Credentials::read(machine.real(folder), config.cluster_name, node);
   if (!read.ok()) {
     const std::string text(message_of(read.status()));
-    const bool is_hidden =
-        absl::IsPermissionDenied(read.status()) && text.find("fix: ") == std::string::npos;
+    // The other refusal of this kind is for a key that too many users can read.
+    const bool is_hidden = absl::IsPermissionDenied(read.status()) &&
+                           ::access(cat(machine.real(folder), "/node.key").c_str(), R_OK) != 0;
     if (is_hidden) return findings.ok("not checked, since this user cannot read it: ", text);
     const auto [what, mend] = part_mend(text, another);
     return findings.wrong(what, mend);
@@ -44,7 +47,9 @@ void check_certificate(const Machine& machine, Findings& findings) {
     return findings.wrong(
         fault, facts.deploy_program.empty() ? another : control::renewal_fix(facts, node));
   }
-  const std::vector<std::string> sentences = control::describe(facts, node);
+  // A running node reports these itself.
+  const std::vector<std::string> sentences =
+      machine.status().is_null() ? control::describe(facts, node) : std::vector<std::string>{};
   for (const std::string& sentence : sentences) {
     const auto [what, mend] = part_mend(sentence, another);
     findings.warning(what, mend);

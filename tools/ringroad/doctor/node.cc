@@ -140,8 +140,7 @@ void check_programs(const Machine& machine, Findings& findings) {
   findings.ok("all that are attached read what comes for them");
 }
 
-// The smaller end's MTU limits a link, and the larger end's port cannot be used fully. The path
-// between them may carry less. The link finds that out and reports it.
+// The smaller end's MTU limits a link, and the larger end's port cannot be used fully.
 void check_link_mtu(const Machine& machine, Findings& findings) {
   if (!is_told(machine, findings)) return;
   std::vector<std::string> agreed;
@@ -153,16 +152,6 @@ void check_link_mtu(const Machine& machine, Findings& findings) {
     const std::uint64_t ours =
         theirs > frame ? frame : std::max(frame, own_frame_bytes(machine, link));
     if (frame == 0 || theirs == 0) continue;  // not up: another line says so
-    const std::uint64_t path = count_of(link, "path_frame_bytes");
-    if (path + kRecordSlotBytes <= frame) {
-      any = true;
-      findings.warning(
-          cat("the path to node ", peer, " carries frames of ", path,
-              " bytes, where both ends take ", frame, ": the link uses the shorter ones"),
-          cat("let the network between carry an MTU of ", frame + header_bytes(link),
-              ", or set /ports/0/mtu to ", path + header_bytes(link), " at both ends"));
-      continue;
-    }
     if (theirs == ours) {
       agreed.push_back(cat(peer));
       continue;
@@ -178,10 +167,9 @@ void check_link_mtu(const Machine& machine, Findings& findings) {
             ", if its network carries that"));
   }
   if (any) return;
-  findings.ok(agreed.empty()
-                  ? "no link is up whose ends could be compared"
-                  : cat("both ends are alike with node", agreed.size() == 1 ? " " : "s ",
-                        join(agreed, ", "), ", and what is between carries their frames"));
+  findings.ok(agreed.empty() ? "no link is up whose ends could be compared"
+                             : cat("both ends are alike with node", agreed.size() == 1 ? " " : "s ",
+                                   join(agreed, ", ")));
 }
 
 }  // namespace ringroad::cli

@@ -82,61 +82,33 @@ void say_free(const Machine& machine, const std::string& path, const std::string
                    cat(machine.start_command(Restart::kDataplane), "    or set ", pointer));
 }
 
-void warn_of_taken(const IpEndpoint& endpoint, const std::string& text,
-                   const std::optional<ProcessName>& owner, const std::string& instead,
-                   Findings& findings) {
-  findings.warning(
-      cat(text, " is taken by ",
-          owner ? print(*owner) : "a program that is not readable to this user", instead),
-      cat("set /metrics/listen to a free one, for example ",
-          to_string(endpoint.address, static_cast<std::uint16_t>(endpoint.port + 1))));
-}
-
-// A running node reports where it serves metrics. That differs from its file if another program had
-// the port, as on a machine with several nodes.
-void check_metrics_in_force(const Machine& machine, const std::string& in_force,
-                            const std::string& configured, Findings& findings) {
-  const auto listener_at = [&](const std::string& text) -> std::optional<std::uint64_t> {
-    const auto endpoint = parse_ip_endpoint(text);
-    return endpoint ? find_listener(machine, *endpoint) : std::nullopt;
-  };
-  const auto owner_of = [&](std::optional<std::uint64_t> inode) {
-    return inode ? machine.owner_of_socket(*inode) : std::nullopt;
-  };
-  const auto inode = listener_at(in_force);
-  const auto owner = owner_of(inode);
-  const bool is_own = owner && owner->id == machine.status_number("/control/process_id");
-  const std::string served =
-      cat(in_force, " is served",
-          is_own ? cat(" by ", print(*owner)) : std::string(", as the node says"));
-  const auto wanted = parse_ip_endpoint(configured);
-  const auto taken = listener_at(configured);
-  if (!wanted || wanted->port == 0 || configured == in_force || !taken || taken == inode) {
-    return findings.ok(served);
-  }
-  const auto taker = owner_of(taken);
-  if (taker && is_ours(*taker)) {
-    return findings.ok(served, "; ", configured, " is ", print(*taker), "'s");
-  }
-  warn_of_taken(*wanted, configured, taker, cat("; metrics are at ", in_force), findings);
-}
-
 }  // namespace
 
 void check_metrics_port(const Machine& machine, Findings& findings) {
-  const std::string& listen = machine.config()->metrics.listen;
+  const NodeConfig& config = *machine.config();
+  const bool is_automatic = config.metrics.listen == MetricsConfig::kAutomatic;
+  const std::string listen =
+      is_automatic ? default_metrics_listen(config.local_node.node_id) : config.metrics.listen;
   const std::string in_force = machine.status_text("/metrics_listen");
-  if (!in_force.empty()) return check_metrics_in_force(machine, in_force, listen, findings);
+  if (!in_force.empty() && (in_force == listen || !is_automatic)) {
+    return findings.ok(in_force, " is served, as the node says");
+  }
+  const char* const fix = "set /metrics/listen to a free port";
+  if (!in_force.empty()) {
+    return findings.warning(cat(listen, " was taken, so metrics and probes are at ", in_force),
+                            fix);
+  }
   const auto endpoint = parse_ip_endpoint(listen);
   if (!endpoint) return findings.ok("not served: /metrics/listen is empty");
   if (endpoint->port == 0) return findings.ok("served at a port the kernel chooses");
   const auto inode = find_listener(machine, *endpoint);
   if (!inode) return findings.ok(listen, " is free");
   const auto owner = machine.owner_of_socket(*inode);
-  if (owner && is_ours(*owner)) {
-    return findings.ok(listen, " is served by ", print(*owner));
-  }
-  warn_of_taken(*endpoint, listen, owner, "; metrics go to the next free port", findings);
+  if (owner && is_ours(*owner)) return findings.ok(listen, " is served by ", print(*owner));
+  findings.warning(cat(listen, " is taken by ",
+                       owner ? print(*owner) : "a program that is not readable to this user",
+                       is_automatic ? "" : ", so the control process cannot start"),
+                   fix);
 }
 
 void check_unix_sockets(const Machine& machine, Findings& findings) {

@@ -110,20 +110,6 @@ TEST_F(Doctor, FindsTheHaltedProgramThatDoesNotRead) {
   expect("programs", kWrong, "program sink (process 4711) is halted", "kill -CONT 4711");
 }
 
-TEST_F(Doctor, NamesTheFramesThatAPathCarries) {
-  examination_.status = status();
-  json one = link(2, 8'972, 8'972);
-  one["path_frame_bytes"] = 1'472;
-  examination_.links = json::object({{"links", json::array({one})}});
-  expect("MTU", kWarning,
-         "the path to node 2 carries frames of 1472 bytes, where both ends take 8972",
-         "or set /ports/0/mtu to 1500 at both ends");
-  one = link(2, 1'472, 1'472);
-  one["path_frame_bytes"] = 1'472;
-  examination_.links = json::object({{"links", json::array({one})}});
-  EXPECT_TRUE(says("MTU", "with node 2, and what is between carries their frames"));
-}
-
 TEST_F(Doctor, DoesNotCallLinksWellThatAreDown) {
   for (const int up : {0, 1}) {
     json told = status(json::array({problem("port", "its network is cut")}));
@@ -145,8 +131,7 @@ TEST_F(Doctor, ComparesTheFrameSizesOfTheTwoEndsOfALink) {
   examination_.status = status();
   examination_.links = json::object({{"links", json::array({link(2, 1'472, 1'472)})}});
   expect("MTU", kOk, "MTU 1500");
-  EXPECT_TRUE(
-      says("MTU", "both ends are alike with node 2, and what is between carries their frames"));
+  EXPECT_TRUE(says("MTU", "both ends are alike with node 2"));
   examination_.links = json::object({{"links", json::array({link(2, 1'472, 8'972)})}});
   expect("MTU", kWarning, "node 2 takes frames of 8972 bytes, this node of 1472",
          "set /ports/0/mtu to 9000 at node 1");

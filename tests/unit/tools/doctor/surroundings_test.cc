@@ -124,49 +124,37 @@ TEST_F(Doctor, NamesTheSecondPortWhereThatIsWrong) {
 }
 
 TEST_F(Doctor, SaysWhoHasTheMetricsPort) {
-  expect("metrics", kOk, "127.0.0.1:9090 is free");
-  // Port 9090 (0x2382) of 127.0.0.1: an old connection of it, then also a listener.
+  expect("metrics", kOk, "127.0.0.1:8901 is free");
+  // Port 8901 (0x22C5) of 127.0.0.1: an old connection of it, then also a listener.
   const std::string head =
       "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid\n";
   const std::string rest = " 00000000:00000000 00:00000000 00000000 0 0 4242 1";
-  const std::string connection = "   0: 0100007F:2382 0100007F:9999 06" + rest;
+  const std::string connection = "   0: 0100007F:22C5 0100007F:9999 06" + rest;
   plant("/proc/net/tcp", head + connection);
-  expect("metrics", kOk, "127.0.0.1:9090 is free");
-  plant("/proc/net/tcp", head + connection + "\n   1: 0100007F:2382 00000000:0000 0A" + rest);
-  expect("metrics", kWarning, "taken by a program that is not readable", "127.0.0.1:9091");
+  expect("metrics", kOk, "127.0.0.1:8901 is free");
+  plant("/proc/net/tcp", head + connection + "\n   1: 0100007F:22C5 00000000:0000 0A" + rest);
+  expect("metrics", kWarning, "taken by a program that is not readable", "a free port");
   plant_owner(77, "prometheus", "4242");
   expect("metrics", kWarning, "taken by prometheus (process 77)", "set /metrics/listen");
   plant("/proc/77/comm", "ringroad-contro");
   expect("metrics", kOk, "served by ringroad-contro (process 77)");
   config().metrics.listen = "127.0.0.1:9091";
   expect("metrics", kOk, "127.0.0.1:9091 is free");
-  config().metrics.listen = "0.0.0.0:9090";
+  config().metrics.listen = "0.0.0.0:8901";
   expect("metrics", kOk, "served by ringroad-contro");
   config().metrics.listen = "";
   expect("metrics", kOk, "not served");
 }
 
-// Two nodes of one machine whose files name the same port: the second serves at the next one.
-TEST_F(Doctor, LooksForMetricsWhereTheNodeSaysAndNotAtItsNeighbour) {
-  const std::string rest = " 00000000:00000000 00:00000000 00000000 0 0 ";
-  plant("/proc/net/tcp",
-        "  sl  local_address rem_address   st\n   0: 0100007F:2382 00000000:0000 0A" + rest +
-            "4242 1\n   1: 0100007F:2383 00000000:0000 0A" + rest + "4243 1");
-  plant_owner(77, "ringroad-contro", "4242");
-  plant_owner(78, "ringroad-contro", "4243");
-  examination_.status = {{"metrics_listen", "127.0.0.1:9091"}, {"control", {{"process_id", 78}}}};
-  expect("metrics", kOk,
-         "127.0.0.1:9091 is served by ringroad-contro (process 78); 127.0.0.1:9090 is "
-         "ringroad-contro (process 77)'s");
-  plant("/proc/77/comm", "prometheus");
+TEST_F(Doctor, WarnsIfTheNodeDoesNotServeMetricsAtItsDefaultPort) {
+  examination_.status = nlohmann::json::object({{"metrics_listen", "127.0.0.1:8901"}});
+  expect("metrics", kOk, "127.0.0.1:8901 is served");
+  examination_.status = nlohmann::json::object({{"metrics_listen", "127.0.0.1:40001"}});
   expect("metrics", kWarning,
-         "127.0.0.1:9090 is taken by prometheus (process 77); metrics are at 127.0.0.1:9091",
+         "127.0.0.1:8901 was taken, so metrics and probes are at 127.0.0.1:40001",
          "set /metrics/listen");
-  remove("/proc/78");
   config().metrics.listen = "127.0.0.1:0";
-  expect("metrics", kOk, "127.0.0.1:9091 is served, as the node says");
-  config().metrics.listen = "";  // changed since it started
-  expect("metrics", kOk, "127.0.0.1:9091 is served, as the node says");
+  expect("metrics", kOk, "127.0.0.1:40001 is served");
 }
 
 TEST_F(Doctor, SaysWhoHasTheNodesSockets) {
@@ -407,10 +395,9 @@ TEST_F(Doctor, NamesADiskThatHangsAndDoesNotWriteToIt) {
   plant("/proc/77/stat", "77 (ringroad-contro) S 1");
   EXPECT_FALSE(find_disk_wait(examination_));
 
-  const control::ConsensusTrouble stall{.problems = control::kProblemDiskSlow,
-                                        .flush_time = seconds(9)};
   for (const int node : {1, 2}) {
-    const nlohmann::json problem = {{"node_id", node}, {"text", describe(stall).at(0).text}};
+    const nlohmann::json problem = {
+        {"node_id", node}, {"name", "slow_disk"}, {"severity", "wrong"}};
     examination_.status = {{"node_id", 1}, {"problems", nlohmann::json::array({problem})}};
     EXPECT_EQ(says("flush", "not measured"), node == 1);
   }
@@ -418,10 +405,10 @@ TEST_F(Doctor, NamesADiskThatHangsAndDoesNotWriteToIt) {
 
 TEST_F(Doctor, TellsIpv6AddressesOfTheMetricsPortApart) {
   plant("/proc/net/tcp6",
-        "   0: 000000FD000000000000000001000000:2382 0:0 0A 0:0 00:0 00000000 0 0 4242 1");
-  config().metrics.listen = "[fd00::1]:9090";
-  expect("metrics", kWarning, "taken by", "[fd00::1]:9091");
-  config().metrics.listen = "[fd00::2]:9090";
+        "   0: 000000FD000000000000000001000000:22C5 0:0 0A 0:0 00:0 00000000 0 0 4242 1");
+  config().metrics.listen = "[fd00::1]:8901";
+  expect("metrics", kWarning, "taken by", "a free port");
+  config().metrics.listen = "[fd00::2]:8901";
   expect("metrics", kOk, "is free");
 }
 
