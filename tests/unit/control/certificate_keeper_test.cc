@@ -270,6 +270,9 @@ TEST_F(RemovedVoter, LosesItsAccessAndItsPowerToIssueOnAllNodes) {
   const RemovalPlan removal = plan(1, 2, false, false);
   EXPECT_THAT(removal.people,
               ElementsAre(Field(&RemovalPlan::Issued::uri, "spiffe://demo/operator/anna")));
+  const auto unknown = Field(&RemovalPlan::Issued::uri, "");
+  EXPECT_THAT(plan(4, 2, false, false).people, ElementsAre(unknown, unknown))
+      << "node 4 has only the list, in which the gateway looks like a person";
   EXPECT_TRUE(std::ranges::is_partitioned(
       removal.facts, [](const std::string& name) { return name.starts_with(kValidFacts); }));
   carry_out(1, removal);
@@ -298,11 +301,6 @@ TEST_F(RemovedVoter, MayKeepItsAccessAndLoseItsPeople) {
   EXPECT_TRUE(is_gateway_valid(3, 2) && is_gateway_valid(3, 3));
   EXPECT_THAT(fault_at(3, anna_), HasSubstr("was revoked"));
   EXPECT_THAT(fault_at(3, person(2, "viewer", "late")), HasSubstr("was revoked"));
-}
-
-TEST_F(RemovedVoter, HasPeopleWithoutANameWhereOnlyItsListIsKnown) {
-  const auto unknown = Field(&RemovalPlan::Issued::uri, "");
-  EXPECT_THAT(plan(4, 2, false, false).people, ElementsAre(unknown, unknown)) << "and a gateway";
 }
 
 TEST_F(Keepers, ARecordedIssuerEntersCaPemOnlyIfItsChainIsAdmitted) {

@@ -303,12 +303,13 @@ absl::StatusOr<ExitCode> revoke(Session& session, const Given& given) {
   std::string text = numbers->empty() ? "nothing more is revoked; the list has a new date\n"
                                       : cat(plural(numbers->size(), "certificate"), " revoked\n");
   for (const std::string& file : written) text += cat("  ", printable(file), "\n");
-  text += authority->is_issuer()
-              ? "next: nothing, if this machine's node is running and linked: it passes the list "
-                "on to all nodes and their gateways\n"
-              : "next: copy crl.pem to one running node, unless one has this CA in "
-                "/security/tls/issuer: it passes the list on to all nodes and their gateways. Also "
-                "copy it to people who ask nodes from elsewhere\n";
+  text +=
+      authority->is_issuer()
+          ? "next: nothing, if this machine's node is running and linked: it passes the list "
+            "on to all nodes and their gateways\n"
+          : "next: copy crl.pem to one running node, unless one has this CA in "
+            "/security/tls/issuer. Over encrypted links, it passes the list on to all nodes and "
+            "their gateways. Also copy it to people who ask nodes from elsewhere\n";
   if (names_node(session)) {
     text +=
         "check: no node may have an earlier CA in its ca.pem; what that one has signed for this "
