@@ -134,11 +134,16 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
 
 # ---- processes ----
 
-def _drop_shared_metrics_port(path: str) -> None:
+def _drop_shared_metrics_port(deployment: Deployment) -> None:
     """Release 0.5.0 gave all nodes of a local cluster one port, and let them move to the next."""
-    with contextlib.suppress(OSError, ValueError):
-        document = json.loads(read_text(path))
-        if document.pop("metrics", None) == {"listen": "127.0.0.1:9090"}:
+    sharing = {}
+    for path in map(deployment.config_of, deployment.nodes):
+        with contextlib.suppress(OSError, ValueError):
+            document = json.loads(read_text(path))
+            if document.pop("metrics", None) == {"listen": "127.0.0.1:9090"}:
+                sharing[path] = document
+    if len(sharing) > 1:
+        for path, document in sharing.items():
             node_files.replace(path, document)
 
 
@@ -160,7 +165,7 @@ def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLAN
         say(f"would start  {' '.join(command)}")
         return
     if name.endswith("-control") and not deployment.is_single:
-        _drop_shared_metrics_port(deployment.config_of(node))
+        _drop_shared_metrics_port(deployment)
     installing.prepare(deployment)
     deployment.launch(name, command)
     if nice and (process := deployment.process(name)):

@@ -4,6 +4,7 @@ logic is tested on stand-ins for the programs."""
 
 import json
 import os
+import pathlib
 import re
 import signal
 import socket
@@ -417,6 +418,18 @@ def test_a_node_that_is_not_well_says_why_and_a_mended_one_need_not_wait_for_oth
         scene.environment["RINGROAD_FAKE_UNREADY"] = "a link is down"
         deployment.succeed("restart", "1")
         deployment.succeed("destroy")
+
+
+def test_nodes_that_share_the_former_metrics_port_get_their_own(scene):
+    with Deployment(scene, fake_tree(scene)) as deployment:
+        deployment.succeed("deploy", "--cluster-size", 2)
+        paths = [pathlib.Path(deployment.path(f"node-{node}.json")) for node in (1, 2)]
+        for count, expected in ((1, [True, False]), (2, [False, False])):
+            for path in paths[:count]:
+                path.write_text(json.dumps(json.loads(path.read_text())
+                                           | {"metrics": {"listen": "127.0.0.1:9090"}}))
+            deployment.succeed("restart", "1", "control")
+            assert [":9090" in path.read_text() for path in paths] == expected
 
 
 def test_waiting_is_told_every_two_seconds(scene):
