@@ -34,19 +34,13 @@ COLUMNS = "{:<7}{:<11}{:<9}{:<9}{:<9}{:<9}{:<9}{}"
 def deploy_hosts(options: Options) -> int:
     # Imported here, since these modules would add a fifth to the start of every other command.
     from local_cluster.deploying_hosts import HostDeployment
-    from local_cluster.hosts import connected, read_hosts
 
     allowed = ("--hosts", "--certificates", "--ssh-config", "--build", "--patience", "--dry-run",
                "--force", "--byzantine", "--name", "--first-members", "--migrate")
     for option in options:
         if option not in allowed:
             raise wrong_usage(f"{option}: is not for --hosts; each node's configuration decides")
-    with connected(read_hosts(options["--hosts"], options.get("--ssh-config", ""))) as hosts:
-        deployment = HostDeployment(hosts, options)
-        try:
-            return deployment.deploy()
-        finally:  # a certificate near its end also fails the health check
-            deployment.files.say_expiry()
+    return HostDeployment(options).deploy()
 
 
 def run_deploy(deployment: Deployment, options: Options) -> int:

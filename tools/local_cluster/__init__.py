@@ -4,7 +4,7 @@ deployment.py        a cluster that outlives the program which started it
 joining.py           init and join: one node of a cluster of several machines
 installing.py        where that node's files go; units.py and supervisor.py keep it running
 service_files.py     root's access to the directories of that node's user
-deploying_hosts.py   a cluster on other machines, by ssh
+deploying_hosts.py   runs init and join on other machines, by ssh; host_node.py is its other end
 temporary_cluster.py a cluster that ends with that program
 node_files.py        the files of one node, its configuration first
 place.py             whether this is the source tree or an installation

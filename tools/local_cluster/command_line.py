@@ -92,11 +92,11 @@ OPTIONS: dict[str, list[tuple[str, Kind, str]]] = {"init, join, invite, restart"
      "the nodes' ports are of kind nic, on DPDK's virtual cards"),
 ], "deploy --hosts": [
     ("--hosts FILE", A_PATH, "lists the hosts; --build, --byzantine and --name apply too"),
-    ("--certificates DIR", A_PATH, "holds a directory node-N for each node; created if missing "
-     "(default: certificates, next to the hosts file)"),
+    ("--certificates DIR", A_PATH, "to upgrade from 0.5.0: where its authority is (default: "
+     "certificates, next to the hosts file)"),
     ("--ssh-config FILE", A_PATH, "for ssh -F: ports, keys, jump hosts"),
-    ("--first-members IDS", A_WORD, "the initial members, like 1,2,3, if no host records them"),
-    ("--migrate", A_FLAG, "give nodes that run as root the packaged user, files and units"),
+    ("--first-members IDS", A_WORD, "has no effect any more"),
+    ("--migrate", A_FLAG, "also run migrate on each host"),
 ], "restart, destroy, leave, migrate, deploy --hosts": [
     ("--force", A_FLAG, "restart --rolling, deploy --hosts: stop a node even if another member "
      "lacks a quorum, log entries or copies of streams. restart: accept an edited file that cuts "

@@ -11,6 +11,8 @@ import os
 import pathlib
 import pwd
 
+from local_cluster.place import BUILD
+
 SYSTEM = "/run/ringroad"  # nodes that systemd starts have it
 SYSTEM_NODE = "/var/lib/ringroad-deploy"  # has the marker of root's init or join under systemd
 SYSTEM_CONFIG, SYSTEM_DATA = "/etc/ringroad", "/var/lib/ringroad"  # as in the packages
@@ -58,6 +60,9 @@ def node_directory(sockets: str) -> str:
 
     Machines may share a home, and each runtime directory may have a node.
     """
+    parent = os.path.dirname(sockets)
+    if os.path.realpath(f"{parent}/programs/bin") == BUILD and sockets == f"{parent}/run":
+        return f"{parent}/state"  # deploy --hosts has installed this program
     digest = hashlib.sha256(os.fsencode(f"{machine_id()} {sockets}")).hexdigest()
     return home() and f"{home()}/.local/state/ringroad/node-{digest[:8]}"
 

@@ -100,7 +100,9 @@ def mtu_of(port: Port, options: Options, of_cluster: int = 0) -> int:
 def read_config(deployment: Deployment) -> Json:
     programs.run([f"{deployment.build}/{programs.CLI}", "config", "check",
                   deployment.config_of(deployment.node)], "nothing was changed", "")
-    return dict(json.loads(read_text(deployment.config_of(deployment.node))))
+    config: Json = json.loads(read_text(deployment.config_of(deployment.node)))
+    config.setdefault("ports", [{"kind": "udp"}])
+    return config
 
 
 def _write_config(deployment: Deployment, config: Json) -> None:
@@ -123,7 +125,7 @@ def _set_port(config: Json, port: Port, mtu: int, peers: list[str]) -> None:
     config["discovery"]["addresses"] = peers
 
 
-def _set_issuer(deployment: Deployment, config: Json, is_everywhere: bool = False) -> None:
+def set_issuer(deployment: Deployment, config: Json, is_everywhere: bool = False) -> None:
     """New machines ask over TCP. The kernel does not have the address of a card."""
     ip = config["local_node"]["bind_address"]
     if is_everywhere or config["ports"][0].get("kind") != "udp":
@@ -238,7 +240,7 @@ def create(deployment: Deployment, port: Port, mtu: int, cluster: Json, options:
     if cluster.get("voters_issue"):
         authority.expect_key(deployment)
     if os.path.isdir(deployment.authority_folder):
-        _set_issuer(deployment, config)
+        set_issuer(deployment, config)
     config = given_config.merged(config, given)
     deployment.is_gateway_chosen = "listen" in config["gateway"]
     if isinstance(listed := config["discovery"]["addresses"], list):
@@ -284,7 +286,7 @@ def become_issuer(deployment: Deployment, ip: str) -> None:
         raise Failed(f"--address: the node has an IPv4 address, and {ip} is none", code=2)
     if is_elsewhere or not config["security"]["tls"].get("issuer") or not listen:
         authority.expect_key(deployment)
-        _set_issuer(deployment, config, is_elsewhere)
+        set_issuer(deployment, config, is_elsewhere)
         say(f"listen   at {config['control']['remote']['listen']}, for new machines")
         _write_config(deployment, config)
         ending.end(deployment, [f"node-{deployment.node}-control"])
@@ -343,7 +345,7 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     config["local_node"].pop("advertise_address", None)
     _set_options(deployment, config, options)
     if config["security"]["tls"].get("issuer"):
-        _set_issuer(deployment, config)
+        set_issuer(deployment, config)
     _check_config(deployment, config)
     _drain(deployment)
     catch_signals()

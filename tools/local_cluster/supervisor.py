@@ -4,8 +4,7 @@
 
 Its standard output closes once the program has been started. SIGTERM ends only the supervisor, so
 that the caller can then end the program without a race against a restart. The program writes to
-its log itself, and so outlives a supervisor that is killed. The file that $RINGROAD_RECORD names,
-if any, gets the program's id and start time.
+its log itself, and so outlives a supervisor that is killed.
 """
 import contextlib
 import os
@@ -57,14 +56,6 @@ def start(command: list[str]) -> subprocess.Popen:
     return child
 
 
-def record(pid: int) -> None:
-    with contextlib.suppress(OSError, KeyError):
-        path = os.environ["RINGROAD_RECORD"]
-        with open(f"/proc/{pid}/stat", "rb") as stat, open(f"{path}.new", "wb") as file:
-            file.write(b"%d %s\n" % (pid, stat.read().rsplit(b") ", 1)[1].split()[19]))
-        os.replace(f"{path}.new", path)
-
-
 def supervise(log: str, command: list[str]) -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     pause = PAUSE_SECONDS
@@ -72,7 +63,6 @@ def supervise(log: str, command: list[str]) -> None:
         begun = time.monotonic()
         try:
             child = start(command)
-            record(child.pid)
             os.dup2(2, 1)
             while child.poll() is None:
                 if is_asked_to_end(LOOK_SECONDS):

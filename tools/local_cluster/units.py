@@ -173,8 +173,7 @@ def warn_of_foreign(said: str, where: str = "") -> None:
 
 
 def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *, data: str,
-                 writable: typing.Sequence[str], more: dict[str, list[str]],
-                 may_use_package: bool = True) -> dict[str, str]:
+                 writable: typing.Sequence[str], more: dict[str, list[str]]) -> dict[str, str]:
     """The texts that `on_host.sh install` takes, by their paths below DIRECTORY/system.
 
     `programs` has the path of each kind, and `tree` is the directory with them and their libraries.
@@ -193,7 +192,7 @@ def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *
         unit = f"{SYSTEM_UNITS}/ringroad-{kind}@{node}.service"
         lines = [f"BindPaths={_quoted('-' + path)}" for path in _absolute(*writable)
                  if not places.is_of_system_user(path)]
-        if not (may_use_package and _is_packaged(kind, program)):
+        if not _is_packaged(kind, program):
             files[f"own/{unit}"] = _template(kind).replace(f"@bindir@/ringroad-{kind}",
                                                            _quoted(program))
             lines.append(bind_read_only(tree))
@@ -222,13 +221,6 @@ def _user_unit(kind: str, command: list[str], directory: str, sockets: str,
         f"ExecStart={' '.join(map(_quoted, locked))}", "[Install]", "WantedBy=default.target", ""])
 
 
-def user_files(node: int, programs: dict[str, str], directory: str) -> dict[str, str]:
-    """The units that `on_host.sh start` takes from DIRECTORY/user. It fills in the machine's id."""
-    return {f"ringroad-{kind}@{node}.service": _user_unit(
-        kind, [program, "--config", f"{directory}/node.json"], directory, f"{directory}/run", {},
-        "@machine@") for kind, program in programs.items()}
-
-
 @dataclasses.dataclass(frozen=True)
 class Units:
     """Those of the node in `directory`. Methods take a process's name, like node-1-control."""
@@ -254,6 +246,9 @@ class Units:
             return not re.search(rf"(in |append:){re.escape(self.directory)}(\n|/logs/)",
                                  self._file_of(name).read_text())
         return False
+
+    def has_own(self, name: str) -> bool:
+        return self._file_of(name).exists() and not self.is_of_another(name)
 
     def journal_of(self, name: str) -> str:
         """The command that prints its log."""

@@ -1,33 +1,24 @@
 #!/usr/bin/env python3
-"""deploy --hosts: the hosts are network namespaces, each with a real sshd. The nodes of a plain
-list use the hosts' addresses, and the others a fabric whose socket all of them see."""
+"""deploy --hosts: the hosts are network namespaces, each with a real sshd."""
 
-import collections
 import contextlib
 import json
 import os
-import re
+import pathlib
 import shutil
 import signal
-import struct
 import subprocess
 import sys
-import types
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import SCRIPT, running  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
-from local_cluster import units
-from local_cluster.host_consensus import HostConsensus
-from local_cluster.host_files import FILES
-from local_cluster.hosts import Host, connected
-# pylint: disable-next=wrong-import-position
-from local_cluster.hosts import SCRIPT as ON_HOST  # noqa: E402
-from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
-from local_cluster.programs import CLI, OF_NODE
+from local_cluster import traces, units
+from local_cluster.programs import CLI, CONTROL, DATAPLANE, LOG_TOOL, OF_NODE
 
 NODES = (1, 2, 3)
+RELEASE = "compat/1691918d"  # 0.5.0, where tests/compat/run --build-old builds it
 SSHD = """\
 Port 22
 HostKey {key}
@@ -99,8 +90,8 @@ class Hosts:
         try:
             self.make_network()
             self.start_daemons()
-            self.write_configs()
-            self.strip_programs()
+            self.strip_programs(self.scene.build, "stripped")
+            self.list_plainly(len(self.nodes))
         except BaseException:
             self.__exit__()
             raise
@@ -161,20 +152,12 @@ class Hosts:
         with open(self.scene.path("shadow"), "w", encoding="ascii") as file:
             file.write("root:*:19000:0:99999:7:::\nsshd:!:19000::::::\n")
 
-    def write_configs(self):
-        self.scene.fabric(len(self.nodes))
-        for node in self.nodes:
-            self.scene.config(node, self.nodes, host=None, security=None)
-        with open(self.scene.path("hosts"), "w", encoding="ascii") as file:
-            file.writelines(f"{node}  10.99.0.{node}  node-{node}.json  {self.place(node)}\n"
-                            for node in self.nodes)  # fmt: skip
-
-    def strip_programs(self):
+    def strip_programs(self, build, folder, *more):
         """As the packages have them. Symbols are most of what would be copied and hashed."""
-        for name in FILES.values():
-            stripped = self.scene.path(f"stripped/{name}")
+        for name in (CLI, CONTROL, DATAPLANE, LOG_TOOL, *more):
+            stripped = self.scene.path(f"{folder}/{name}")
             os.makedirs(os.path.dirname(stripped), exist_ok=True)
-            subprocess.run(["strip", "-o", stripped, self.scene.program(name)], check=True)
+            subprocess.run(["strip", "-o", stripped, f"{build}/{name}"], check=True)
 
     def list_plainly(self, count):
         with open(self.scene.path("hosts"), "w", encoding="ascii") as file:
@@ -182,170 +165,162 @@ class Hosts:
 
     def ask(self, node, *words):
         done = self.scene.run(self.scene.program(CLI), *words, "--timeout", 60, "--node",
-                              f"{self.place(node)}/run/node-{node}-control.sock")
+                              self.socket_of(node))
         assert done.code == 0, done.tail()
         return done
 
-    def check_one_cluster(self, count):
-        for node in self.nodes[:count]:
+    def socket_of(self, node):
+        """The node's id may differ from its host's number."""
+        return next(pathlib.Path(self.place(node), "run").glob("node-*-control.sock"))
+
+    def check_one_cluster(self, voters, count=0):
+        """The first `count` hosts, or all, have the first key."""
+        for node in self.nodes[:count or None]:
             assert self.ask(node, "registry", "get", "first").out == ["key"]
-            status = self.ask(node, "raft", "status", "-j").json()
-            assert status["voters"] == list(self.nodes[:count]), status
-        return status
+        wait(lambda: self.ask(node, "raft", "status", "-j").json()["voters"] == list(voters), 60,
+             f"the voters {voters}")
 
     def place(self, node):
         return self.scene.path(f"host-{node}")
 
-    def deploy(self, *options, code=0, seconds=60):
-        done = self.scene.run(SCRIPT, "deploy", "--hosts", self.scene.path("hosts"), "--build",
-                              self.scene.path("stripped"), "--ssh-config", self.scene.path("ssh"),
-                              "--patience", seconds, *options, prefix=self.inside(0), seconds=400)
+    def command(self, *options, seconds=60, script=SCRIPT, build="stripped"):
+        return (*self.inside(0), script, "deploy", "--hosts", self.scene.path("hosts"), "--build",
+                self.scene.path(build), "--ssh-config", self.scene.path("ssh"), "--patience",
+                seconds, *options)
+
+    def deploy(self, *options, code=0, **how):
+        done = self.scene.run(*self.command(*options, **how), seconds=600)
         assert done.code == code, f"{done.code}, not {code}\n{done.tail()}"
         return done
 
-    def pid(self, node, name="dataplane"):
-        with open(f"{self.place(node)}/run/{name}.process", encoding="ascii") as file:
-            return int(file.read().split()[0])
+    def deploy_release(self, *options):
+        old = os.path.abspath(self.scene.program(RELEASE))
+        if not os.path.exists(f"{old}/build/{CLI}"):
+            raise Skip("0.5.0 is not built; fix: tests/compat/run --build-old")
+        self.strip_programs(f"{old}/build", "released", "dataplane/client/libringroad.so.0")
+        self.deploy(*options, script=f"{old}/tools/deploy_distributed.sh", build="released")
 
-    def answer(self, node):
-        done = self.scene.run(self.scene.program(CLI), "cluster", "status", "-j", "--node",
-                              f"{self.place(node)}/run/node-{node}-control.sock")  # fmt: skip
-        return done.json()
+    def configure(self, node, **keys):
+        pathlib.Path(self.scene.path(f"hosts.d/node-{node}.json")).write_text(json.dumps(keys))
+
+    def config_of(self, node):
+        return self.ask(node, "config", "show", "-j").json()["document"]
+
+    def issuers(self, node):
+        members = self.ask(node, "cluster", "members", "-j").json()["members"]
+        return [one["node_id"] for one in members if one["can_issue"]]
+
+    def processes(self, node, kind="dataplane"):
+        return [process for place in (self.place(node), f"{self.place(node)}/state")
+                for process in traces.find(place, kind)]
+
+    def dataplanes(self):
+        return {node: self.processes(node) for node in self.nodes}
+
+    def restarted_since(self, before):
+        return [node for node, now in self.dataplanes().items() if now != before[node]]
+
+    def kill(self, node):
+        """As a power failure does."""
+        found = traces.running_deployments()
+        for place in (self.place(node), f"{self.place(node)}/state"):
+            for process, _ in sorted(found.get(place, {}).items(),
+                                     key=lambda one: not traces.is_supervisor(one[1])):
+                process.signal(signal.SIGKILL)
+                process.await_end(20)
+
+    def wipe(self, node):
+        self.kill(node)
+        shutil.rmtree(self.place(node))
+
+    @contextlib.contextmanager
+    def unreachable(self, node):
+        self.daemons[node].kill()
+        yield
+        self.start_daemon(node)
 
 
-def test_nodes_are_deployed_where_hosts_answer_and_again_where_something_differs(scene):
+def test_a_list_grows_and_never_founds_a_second_cluster(scene):
     with Hosts(scene) as hosts:
-        hosts.daemons[3].kill()
-        hosts.daemons[3].finish()
-        done = hosts.deploy(code=1)
-        assert "node 3 (10.99.0.3)" in "\n".join(done.err), done.tail()
-        assert "node 1" not in "\n".join(done.err), done.tail()
-        assert not os.path.exists(hosts.place(3)), os.listdir(hosts.place(3))
-        before = {node: hosts.pid(node) for node in (1, 2)}
-
-        hosts.start_daemon(3)
-        again = hosts.deploy()
-        assert hosts.daemons[3].text().count("Accepted publickey") == 1, hosts.daemons[3].tail()
-        hosts.daemons[3].wait_for("Disconnected from")
-        assert len([line for line in again.out if "has all files" in line]) == 2, again.tail()
-        assert {node: hosts.pid(node) for node in (1, 2)} == before
-        assert not hosts.answer(1)["plain"]
-        wait(lambda: [n["state"] for n in hosts.answer(1)["nodes"]] == ["up"] * 3, 20, "all nodes")
-        wait(lambda: hosts.answer(2)["leader"], 20, "a leader")
-
-        before[3] = hosts.pid(3)
-        path = scene.path("node-2.json")
-        with open(path, encoding="utf-8") as file:
-            config = json.load(file)
-        config["control"] = {"log": {"level": "debug"}}
-        with open(path, "w", encoding="utf-8") as file:
-            json.dump(config, file)
-        with harness.paused(Process.of(before[3])):
-            changed = hosts.deploy(code=1, seconds=1)
-        assert re.search("node 2 is not restarted.*node 3 ", changed.text()), changed.tail()
-        assert hosts.pid(2) == before[2]
-        hosts.deploy()  # it copies nothing, but the restart is still due
-        assert re.search(r"node 2 .*: 1 files? copied", changed.text()), changed.tail()
-        after = {node: hosts.pid(node) for node in NODES}
-        assert [node for node in NODES if after[node] != before[node]] == [2], (before, after)
-
-
-def test_a_plain_list_grows_and_never_founds_again(scene):
-    counts = harness.sized((3,), long=(3, 7))
-    with Hosts(scene, tuple(range(1, counts[-1] + 1))) as hosts:
+        with hosts.unreachable(3):
+            assert "node 3 (10.99.0.3)" in hosts.deploy(code=1).text()
+        assert not any(hosts.dataplanes().values())
         hosts.list_plainly(1)
-        hosts.deploy()
+        said = hosts.deploy().text()
+        assert "has all files" in said and ":8801/" not in said, said  # no token is shown
         hosts.ask(1, "registry", "put", "first", "key")
-        os.unlink(f"{hosts.place(1)}/first-members")  # a stored node may have no such record
         hosts.list_plainly(3)
-        hosts.daemons[1].kill()
-        assert "none is founded" in hosts.deploy(code=1).text()
-        assert not os.path.exists(hosts.place(2))
-        hosts.start_daemon(1)
-        for count in counts:
-            hosts.list_plainly(count)
-            hosts.deploy()
-            hosts.check_one_cluster(count)
-        crashed = hosts.pid(1)
-        os.kill(crashed, signal.SIGKILL)
-        wait(lambda: hosts.pid(1) != crashed, 20, "the supervisor")
-        for name in ("dataplane-supervisor", "control-supervisor", "dataplane", "control"):
-            os.kill(hosts.pid(1, name), signal.SIGKILL)
-        shutil.rmtree(hosts.place(1))
-        assert "could found a second cluster" in hosts.deploy(code=1).text()
-
-
-def test_hosts_get_the_members_and_voters_that_joins_would_give(_):
-    def plan(count, facts=lambda node: {}, *options):
-        nodes = range(1, count + 1)
-        files = types.SimpleNamespace(
-            hosts=[Host(node, "", "") for node in nodes], configs={}, log_folder=lambda _: "log",
-            add_consensus=lambda *_: None, gets_certificate=lambda _: True)
-        seen = {node: collections.defaultdict(list, facts(node)) for node in nodes}
-        made = HostConsensus(files, seen, dict.fromkeys(options))
-        return len(made.members), len(made.first), made.joining
-
-    assert [plan(count) for count in (1, 2, 4, 6, 8)] == [
-        (1, 1, []), (2, 1, [2]), (4, 3, [4]), (6, 5, [6]), (8, 7, [8])]
-    assert plan(64) == (16, 7, list(range(8, 17)))
-    assert [plan(count, lambda _: {}, "--byzantine") for count in (4, 9)] == [
-        (4, 4, []), (7, 7, [])]
-    member = {"log": [""], "logs": [""], "first": ["1,2,3,4"]}
-    assert plan(4, lambda _: member) == (4, 4, [])
-    # Node 8 has run outside consensus, and node 9 is new.
-    assert plan(9, lambda node: {8: {"logs": [""]}, 9: {}}.get(node, member)) == (8, 4, [9])
-
-
-def test_an_even_number_of_hosts_has_a_learner(scene):
-    with Hosts(scene, (1, 2, 3, 4)) as hosts:
-        hosts.list_plainly(4)
+        with hosts.unreachable(1):
+            hosts.deploy("--force", code=1)
+        assert not hosts.processes(2)
+        assert "would copy nothing" in hosts.deploy("--dry-run").text() and not hosts.processes(2)
+        before = hosts.processes(1)
         hosts.deploy()
-        hosts.ask(4, "registry", "put", "first", "key")
-        status = hosts.ask(4, "raft", "status", "-j").json()
-        assert (status["voters"], status["learners"]) == ([1, 2, 3], [4]), status
+        hosts.check_one_cluster(NODES)
+        assert hosts.processes(1) == before
+        assert "cannot change its mode" in hosts.deploy("--byzantine", code=2).text()
+
+        wait(lambda: hosts.issuers(2) == list(NODES), 60, "issuing keys")
+        hosts.kill(3)
+        hosts.wipe(1)
+        hosts.deploy()
+        hosts.check_one_cluster((2, 3, 4))  # the founder's id is never used again
+        for node in NODES:
+            hosts.kill(node)
+            os.unlink(f"{hosts.place(node)}/state/deployment")
+        assert "has the data of a node" in hosts.deploy(code=1).text()
+        assert not any(hosts.dataplanes().values())
 
 
-def test_the_printed_commands_renew_the_certificates(scene):
-    def expiry(node):
-        shown = hosts.ask(node, "cert", "show", f"{hosts.place(node)}/tls/node.pem", "-j").json()
-        return shown["certificates"][0]["valid_until"]
-
+def test_a_change_waits_for_a_healthy_cluster_and_an_interrupt_leaves_no_node_stopped(scene):
     with Hosts(scene) as hosts:
-        with open(scene.path("clock"), "wb") as clock:  # they have ten days left
-            clock.write(struct.pack("q", -80 * 86_400))
-        library = os.path.abspath(scene.program("tests/e2e/field/libwall_clock.so"))
-        scene.run("env", f"TEST_CLOCK={clock.name}", f"LD_PRELOAD={library}", scene.program(CLI),
-                  "cert", "create", "--cluster", "ringroad", "--nodes", "1-3",
-                  scene.path("certificates"))
-        notice, *commands = hosts.deploy("--force", code=1, seconds=4).out[-3:]
-        commands[1] += " --patience 60"
-        before = min(map(expiry, NODES))
-        assert before in notice and "--force" not in commands[1], (notice, commands)
-        done = scene.run("env", "-C", harness.TREE, "sh", "-ec", "\n".join(commands),
-                         prefix=hosts.inside(0), seconds=400)
-        after = min(map(expiry, NODES))
-        assert done.code == 0 and after > before and after in done.out[-3], done.tail()
+        hosts.deploy()
+        before = hosts.dataplanes()
+        hosts.configure(2, control={"log": {"level": "debug"}})
+        with harness.paused(before[3][0]):
+            wait(lambda: scene.run(scene.program(CLI), "cluster", "status", "--node",
+                                   hosts.socket_of(2)).code == 5, 60, "an unhealthy cluster")
+            said = hosts.deploy(code=1, seconds=2).text()
+        assert "node 2 (10.99.0.2): 1 file copied" in said and "not restarted" in said, said
+        assert hosts.restarted_since(before) == []
+        hosts.deploy()  # it copies nothing, but the restart is still due
+        assert hosts.restarted_since(before) == [2]
+        assert hosts.config_of(2)["control"]["log"]["level"] == "debug"
+
+        before = hosts.dataplanes()
+        for node in NODES:
+            hosts.configure(node, control={"audit": {"rotate_mb": 3}})
+        deploy = scene.start("deploy", "setsid", *hosts.command())
+        deploy.wait_until(lambda: hosts.processes(1) != before[1], "node 1 to stop", 120)
+        os.killpg(deploy.child.pid, signal.SIGINT)  # as ctrl-C, it also ends ssh
+        assert deploy.finish() == 130, deploy.tail()
+        wait(lambda: hosts.processes(1) and hosts.processes(1, "control"), 120, "node 1")
+        assert hosts.restarted_since(before) == [1]
+        hosts.deploy()
+        assert hosts.config_of(2)["control"].get("log", {}).get("level") != "debug"
 
 
 def test_a_bad_change_stops_at_the_first_node(scene):
+    def write(**keys):
+        for node, number in zip(NODES, (1, 5, 9)):
+            pathlib.Path(scene.path(f"{node}.json")).write_text(json.dumps(
+                {"local_node": {"node_id": number, "bind_address": f"10.99.0.{node}"}, **keys}))
+
     with Hosts(scene) as hosts:
+        pathlib.Path(scene.path("hosts")).write_text("".join(
+            f"{number} 10.99.0.{node} {node}.json {hosts.place(node)}\n"
+            for node, number in zip(NODES, (1, 5, 9))))
+        write(cluster={"name": "chosen"})
         hosts.deploy()
-        before = [hosts.pid(node) for node in (2, 3)]
-        for node in NODES:
-            scene.config(node, NODES, host=None, security=None,
-                         consensus={"directory": scene.path(f"unmounted-{node}")})
-        assert "could found a second cluster" in hosts.deploy("--force", code=1).text()
-        for port, cause in (({"kind": "af_packet", "interface": "none0"}, "no such interface"),
-                            ({"kind": "null"}, "has not come back healthy")):
-            for node in NODES:
-                scene.config(node, NODES, host=None, security=None, ports=[port])
-            said = hosts.deploy(code=1, seconds=4).text()
-            assert cause in said and "not restarted: 2, 3" in said, said
-            assert [hosts.pid(node) for node in (2, 3)] == before
-            for node in NODES:
-                scene.config(node, NODES, host=None, security=None)
+        hosts.ask(1, "registry", "put", "first", "key")
+        for port in ({"kind": "af_packet", "interface": "none0"}, {"kind": "null"}):
+            before = hosts.dataplanes()
+            write(cluster={"name": "chosen"}, ports=[port])
+            assert "not restarted: 5, 9" in hosts.deploy(code=1, seconds=8).text()
+            write(cluster={"name": "chosen"})
+            assert set(hosts.restarted_since(before)) <= {1}
             hosts.deploy()
-            before = [hosts.pid(node) for node in (2, 3)]
+        hosts.check_one_cluster((1, 5, 9))
 
 
 def test_a_byzantine_cluster_is_founded_and_grows(scene):
@@ -355,7 +330,67 @@ def test_a_byzantine_cluster_is_founded_and_grows(scene):
         hosts.ask(1, "registry", "put", "first", "key")
         hosts.list_plainly(5)
         hosts.deploy()
-        assert hosts.check_one_cluster(5)["mode"] == "byzantine"
+        hosts.check_one_cluster(range(1, 6))
+        assert hosts.ask(5, "raft", "status", "-j").json()["mode"] == "byzantine"
+
+
+def upgrade_and_grow(hosts, *options):
+    """The last host is added after the upgrade."""
+    *old, _ = hosts.nodes
+    hosts.list_plainly(len(old))
+    hosts.deploy_release(*options)
+    hosts.ask(1, "registry", "put", "first", "key")
+    key = pathlib.Path(hosts.scene.path("certificates/ca/ca.key"))
+    kept = key.rename(hosts.scene.path("kept.key"))
+    assert "ca.key: is missing" in hosts.deploy(code=1).text()
+    kept.rename(key)
+    hosts.deploy()
+    hosts.check_one_cluster(old, len(old))
+    for node in old:
+        assert len(hosts.processes(node)) == 1 and not hosts.config_of(node).get("cluster_nodes")
+    assert hosts.issuers(2) == [1]  # so it renews all certificates
+    before = hosts.dataplanes()
+    hosts.list_plainly(len(hosts.nodes))
+    hosts.deploy()
+    assert hosts.restarted_since(before) == [hosts.nodes[-1]]
+
+
+def test_a_cluster_of_the_last_release_becomes_one_of_init_and_join(scene):
+    with Hosts(scene, (1, 2, 3, 4)) as hosts:
+        upgrade_and_grow(hosts)
+        hosts.check_one_cluster(NODES)
+        hosts.wipe(1)  # with the authority, which the next host gets
+        hosts.deploy()
+        assert hosts.ask(1, "registry", "get", "first").out == ["key"]
+
+
+def test_so_does_a_byzantine_one(scene):
+    with Hosts(scene, tuple(range(1, 6))) as hosts:
+        upgrade_and_grow(hosts, "--byzantine")
+        hosts.check_one_cluster(range(1, 6))
+
+
+def put_on_path(scene, folder, name, text):
+    path = pathlib.Path(scene.path(folder), name)
+    path.parent.mkdir()
+    path.write_text(f"#!/bin/sh\n{text}\n")
+    path.chmod(0o755)
+    return f"{path.parent}:{scene.environment['PATH']}"
+
+
+def replace_ssh(scene, text):
+    """The real one still says what its configuration makes of a name."""
+    real = f'case $* in *" -G "*) exec {shutil.which("ssh")} "$@" ;; esac'
+    scene.environment["PATH"] = put_on_path(scene, "bin", "ssh", f"{real}\n{text}")
+
+
+def test_a_host_without_python_is_told_so(scene):
+    path = put_on_path(scene, "old", "python3", "exit 1")
+    replace_ssh(scene, f'for last; do :; done; PATH={path} exec sh -c "$last"')
+    pathlib.Path(scene.path("hosts")).write_text(f"127.0.0.1 {scene.path('host')}\n")
+    done = scene.run(SCRIPT, "deploy", "--hosts", scene.path("hosts"), "--build", scene.build)
+    assert done.code == 1 and "has no Python 3.9" in done.text(), done.tail()
+    assert not os.path.exists(scene.path("host"))
 
 
 def test_units_for_other_programs_keep_the_packaged_sandbox(scene):
@@ -385,6 +420,7 @@ def test_wrong_files_are_refused_before_any_host_is_asked(scene):
         assert done.code == 2 and "Traceback" not in done.text(), done.tail()
         return done.text()
 
+    replace_ssh(scene, "exit 255")
     assert "hosts:1: " in refused("1 -oProxyCommand=x node-1.json\n")
     assert "hosts:2: " in refused("# hosts\n65 host node-1.json\n")
     assert "hosts:1: " in refused("1 host\n")
@@ -399,25 +435,9 @@ def test_wrong_files_are_refused_before_any_host_is_asked(scene):
         ({"security": {"tls": []}}, "node-2.json: /security/tls: "),
         ({"local_node": None}, "/local_node/node_id: missing"),
         ({"local_node": {"node_id": 3, "bind_address": "10.77.0.3"}}, "/local_node/node_id: 3 is"),
-        ({"cluster": {"name": "other"}}, '/cluster/name: "other" is not "ringroad"'),
     ):  # fmt: skip
         said = refused(pair, **odd)
         assert text in said, f"no {text!r}\n{said}"
-
-
-def test_a_users_own_shared_connection_is_not_replaced(scene):
-    with open(scene.path("ssh"), "w", encoding="ascii") as file:
-        file.write(f"Host 127.0.0.1\n  ControlPath {scene.path('own')}\n")
-    with connected([Host(n, f"127.0.0.{n}", "", ssh_config=file.name) for n in (1, 2)]) as hosts:
-        assert [bool(host.control_path) for host in hosts] == [False, True], hosts
-
-
-def test_a_folder_on_a_host_is_one_nodes(scene):
-    place = scene.path("ringroad")
-    for node, code in ((1, 0), (1, 0), (2, 1)):
-        done = scene.run("sh", ON_HOST, "claim", place, node)
-        assert done.code == code, done.tail()
-    assert "belongs to node 1" in done.text(), done.tail()
 
 
 if __name__ == "__main__":

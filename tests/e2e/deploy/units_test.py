@@ -14,8 +14,6 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness
-from local_cluster import units
-from local_cluster.place import ON_HOST
 
 SERVICE, LOGIN = 64001, 64002  # the ids of the users ringroad and anna
 ENTER = """\
@@ -227,46 +225,33 @@ def test_a_users_unit_leads_to_the_marker_after_a_reboot(scene):
     assert not (home / "node/node").exists()
 
 
-def host_of(system):
-    """The directory of anna's node of deploy --hosts, with programs that end at once."""
-    directory = system.root / "home/ringroad"
-    paths = {kind: system.write(f"home/ringroad/programs/{kind}/ringroad-{kind}", "#!/bin/sh\n")
-             for kind in ("dataplane", "control")}
-    for name, text in units.user_files(1, {kind: str(path) for kind, path in paths.items()},
-                                       str(directory)).items():
-        system.write(f"home/ringroad/user/{name}", text)
-    for path in (directory, *directory.rglob("*")):
-        os.chown(path, LOGIN, LOGIN)
-        path.chmod(0o755)
-    return directory
-
-
-def test_a_users_node_of_deploy_hosts_gets_user_units_where_lingering_works(scene):
+def test_a_node_of_an_earlier_deploy_hosts_keeps_its_manager_and_its_data(scene):
     system = System(scene)
-    directory = host_of(system)
+    old = system.root / "home/ringroad"
+    adopt = f"from local_cluster import adoption; adoption.begin('{old}'); node.open(); " \
+            "print(node.manager, node.log_folder, node.config_of(1))"
 
-    def on_host(command):
-        return system.run("sh", ON_HOST, command, directory, 1, user=LOGIN)
+    def check(manager, log, config, user=0, sockets=""):
+        system.write("etc/ringroad/node-1.json" if sockets else f"{old}/node.json", json.dumps(
+            {"security": {"tls": {}}, "consensus": {"directory": log},
+             "control": {"socket": f"{sockets or old / 'run'}/node-1-control.sock"}}))
+        system.run("chown", "-R", str(user), old)
+        assert system.python(adopt, user, directory=str(old)).split() == [manager, log, config]
 
-    system.write("bin/python3", "#!/bin/sh\nexit 1\n").chmod(0o755)
-    on_host("start")
-    assert re.search("unsupervised.*login anna", on_host("manager"), re.S)
-    assert not (system.root / "home/.config").exists()
-
-    system.write("lib/systemd/linger/anna")
-    on_host("start")
-    on_host("stop")
-    assert not on_host("manager").strip()
-    calls = (system.root / "calls").read_text().splitlines()
-    assert [call for call in calls if re.search("enable|stop", call)][:3] == [
-        "--user --quiet enable --now ringroad-dataplane@1",
-        "--user --quiet enable --now ringroad-control@1", "--user stop ringroad-gateway@1"], calls
-    unit = system.root / "home/.config/systemd/user/ringroad-control@1.service"
-    assert f"ConditionHost={'12' * 16}\n" in unit.read_text()
-
-    unit.write_text("# Of the node in /elsewhere\n")
-    on_host("start")
-    assert unit.read_text() == "# Of the node in /elsewhere\n"
+    old.mkdir()
+    (old / "node").symlink_to("1")
+    own = f"{old}/log", f"{old}/node-1.json"
+    system.write("home/.config/systemd/user/ringroad-dataplane@1.service", "# Of the node in /a\n")
+    check("supervisor", *own, LOGIN)
+    system.write("home/.config/systemd/user/ringroad-dataplane@1.service",
+                 f"# Of the node in {old}\n")
+    check("user", *own, LOGIN)
+    system.write("etc/systemd/system/ringroad-node-1-dataplane.service", f"append:{old}/logs/")
+    shutil.rmtree(system.root / "home/.config")
+    check("old-units", *own)
+    (old / "node.json").unlink()
+    (old / "node.json").symlink_to("/etc/ringroad/node-1.json")
+    check("system", "/var/lib/ringroad/node-1", "/etc/ringroad/node-1.json", 0, "/run/ringroad")
 
 
 if __name__ == "__main__":

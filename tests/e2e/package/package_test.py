@@ -180,7 +180,7 @@ def test_an_installation_works_below_any_prefix(scene: harness.Scene) -> None:
         asked = scene.run(os.path.join(os.path.dirname(deploy), "ringroad"), "cluster", "status",
                           "--node", "2")
         assert "ringroad deploy start 2 control" in asked.text(), asked.tail()
-        assert "programs/control/ringroad-control, " in would_copy(scene, deploy)
+        assert "programs/bin/ringroad-control, " in would_copy(scene, deploy)
     finally:
         succeed(scene, deploy, "destroy")
 

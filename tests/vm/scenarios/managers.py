@@ -32,6 +32,7 @@ def a_node_of_deploy_hosts_is_upgraded_by_deploying_again(guest):
     assert read_key(guest) == "yes"
     guest.run("RINGROAD_RUNTIME_DIR=/opt/ringroad/run ringroad registry get kept")
     assert "has all files" in guest.run(HOSTS, seconds=600)
+    guest.run("ringroad-deploy status; ringroad invite >/dev/null")  # it has the authority now
 
 
 def a_new_node_of_deploy_hosts_needs_no_package_on_its_host(guest):
