@@ -226,16 +226,16 @@ bool RaftReplica::has_enough_memory(WaitingChange& first) {
 }
 
 // A new member is judged by today's data, so it must not get a snapshot that has more. Nor must it
-// take up a vote that its id had before it was removed.
+// vote by an old membership, in which its id may have been the only voter.
 bool RaftReplica::is_outdated_for(const raft::Message& chunk) const {
-  if (chunk.chunk_offset != 0 || !raft_->tracker().contains(chunk.to) ||
-      raft_->tracker().progress(chunk.to).match != Index{} ||
-      snapshot_.index >= machine_->applied()) {
+  const auto& tracker = raft_->tracker();  // a removal may have come during the read
+  if (chunk.chunk_offset != 0 || chunk.snapshot.index >= machine_->applied() ||
+      (tracker.contains(chunk.to) && tracker.progress(chunk.to).match != Index{})) {
     return false;
   }
   const bool has_old_vote =
-      (snapshot_.conf.voters | snapshot_.conf.voters_outgoing).contains(chunk.to) &&
-      !cluster().described.contains(chunk.to) && snapshot_.index < cluster().latest_change.index;
+      (chunk.snapshot.conf.voters | chunk.snapshot.conf.voters_outgoing).contains(chunk.to) &&
+      cluster().changes > 1 && chunk.snapshot.index < cluster().latest_change.index;
   return has_old_vote ||
          snapshot_state_bytes_ >
              std::max(machine::state_bytes_needed(machine_->state()), machine::kStateBytesMin);

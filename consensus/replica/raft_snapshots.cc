@@ -46,8 +46,10 @@ void RaftReplica::finish_chunk(raft::Message message, const std::byte* bytes, bo
     return;
   }
   if (is_outdated_for(message)) {
-    is_outdated_ = true;
-    raft_->snapshot_lost();
+    if (message.snapshot.index == snapshot_.index) {
+      is_outdated_ = true;
+      raft_->snapshot_lost();
+    }
     return raft_->report_snapshot(message.to, false);
   }
   message.chunk = bytes;

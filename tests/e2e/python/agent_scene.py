@@ -1,6 +1,7 @@
 """What the tests of agents in Python share."""
 from __future__ import annotations
 
+import signal
 import sys
 import textwrap
 import typing
@@ -32,7 +33,8 @@ class Cluster:
 
     def restart(self, node: int) -> None:
         """Returns when the node has caught up."""
-        self.dataplanes[node].end(LONG)
+        self.dataplanes[node].kill(signal.SIGUSR2)
+        self.dataplanes[node].finish(LONG)
         self.dataplanes[node] = self.scene.dataplane(self.configs[node])
         self.agent(None, node).close()
 
