@@ -335,7 +335,7 @@ def run_destroy(deployment: Deployment, is_forced: bool) -> int:
             authority.keep(deployment)
         if deployment.node:
             say("if its cluster runs on, then on another node: ringroad cluster remove "
-                f"{deployment.node} --revoke")
+                f"{deployment.node}")
     ending.remove(deployment)
     if not deployment.dry_run:
         say(f"destroyed   {deployment.directory}")

@@ -195,9 +195,11 @@ void ConsensusLcore::change(const ProgramRequest& request, Nanos now) {
     return answer_plainly(request, outcome_of(asked));
   }
   wait_for_replica(request, now, [&](std::uint64_t client, Nanos deadline) {
-    return replica_->change_members(
-        {.type = *type, .node = NodeId{asked.node}, .may_lose_quorum = asked.may_lose_quorum != 0},
-        client, deadline);
+    return replica_->change_members({.type = *type,
+                                     .node = NodeId{asked.node},
+                                     .may_lose_quorum = asked.may_lose_quorum != 0,
+                                     .needs_member = *type == raft::ConfChangeType::kAddNode},
+                                    client, deadline);
   });
 }
 

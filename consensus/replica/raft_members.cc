@@ -170,6 +170,10 @@ std::uint32_t RaftReplica::make_change(WaitingChange& first) {
     end_change(0, RegistryOutcome::kDone);
     return 1;
   }
+  if (change.needs_member && !all_members().contains(change.node)) {
+    end_change(0, RegistryOutcome::kNotVoter);
+    return 1;
+  }
   // A leader would drop it, and is told when the other one is made.
   if (raft_->role() == raft::Role::kLeader && raft_->has_pending_change()) return 1;
   const bool checks = !change.may_lose_quorum && !durable::planted(durable::Bug::kQuorumNotChecked);

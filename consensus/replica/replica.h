@@ -120,6 +120,8 @@ struct MemberChange {
   // Also if those voters that answer are then no majority: nothing commits before others are back.
   // And also if it drops a needed copy of a stream (consensus/stream/survey.h).
   bool may_lose_quorum = false;
+  // Under Raft, a promotion ends with kNotVoter if the node has been removed meanwhile.
+  bool needs_member = false;
 };
 
 class Replica {

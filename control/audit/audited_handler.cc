@@ -18,11 +18,12 @@ constexpr std::array<std::string_view, 4> kLookers = {"backup.read", "capture.st
                                                       "signature.make", "trace"};
 
 // Arrays are logged by their size.
-constexpr std::array<std::string_view, 19> kTold = {
+constexpr std::array<std::string_view, 24> kTold = {
     "address", "peer_id",   "node_id",     "version",   "expected_version",
     "port",    "direction", "packets_max", "key",       "seconds_max",
     "prefix",  "lease",     "ttl_seconds", "if_absent", "if_revision",
-    "weight",  "draining",  "items",       "force"};
+    "weight",  "draining",  "items",       "force",     "keep_access",
+    "issued",  "id",        "leave",       "cancel"};
 
 constexpr std::size_t kValueBytesMax = 256;
 constexpr std::size_t kRefusalKindsMax = 1'024;  // the others count as one

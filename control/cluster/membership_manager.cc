@@ -29,9 +29,14 @@ std::uint64_t mask_of(const nlohmann::json& nodes) {
 
 }  // namespace
 
-MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeTable& table,
+MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeModel& state,
                                  Nanos now) {
+  const NodeTable& table = state.table();
+  const ConsensusConfig& config = state.config().consensus;
   MembershipFacts facts;
+  facts.is_automatic = config.membership == MembershipMode::kAutomatic;
+  facts.missing_max = seconds(config.remove_missing_after_s);
+  facts.seen = table.mask_of(&NodeEntry::lives);
   facts.leader = table.self();
   facts.voters = mask_of(raft_status.at("voters"));
   facts.learners = mask_of(raft_status.at("learners"));
@@ -55,6 +60,7 @@ MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeTa
   }
   // The leader counts anew who answers it several times a second: one look may miss somebody.
   facts.living |= facts.candidates & (facts.voters | facts.learners);
+  facts.candidates &= ~foreign_nodes(state.disagreements(), table.self());
   return facts;
 }
 
@@ -73,9 +79,7 @@ void MembershipManager::stop() {
 }
 
 Nanos MembershipManager::pause() const {
-  const bool is_automatic = state_.config().consensus.membership == MembershipMode::kAutomatic;
-  const bool leads = state_.report().consensus.is_leader;
-  return (is_automatic && leads) || !state_.known().member_gaps.empty() ? kLookOften : kLookSeldom;
+  return state_.known().member_gaps.empty() ? kLookSeldom : kLookOften;
 }
 
 void MembershipManager::report_zone_fault() {
@@ -88,7 +92,6 @@ void MembershipManager::report_zone_fault() {
 void MembershipManager::tick(Nanos now) {
   const ConsensusCounts& consensus = state_.report().consensus;
   const bool takes_part = state_.is_live() && consensus.is_here && !consensus.is_stopped;
-  if (!takes_part || !consensus.is_leader) policy_.reset();
   if (!takes_part) state_.known().member_gaps = {};
   if (takes_part) report_zone_fault();
   if (!takes_part || is_busy_ || is_stopping_) return;
@@ -110,20 +113,17 @@ void MembershipManager::tick(Nanos now) {
   asio::co_spawn(loop_, look_at_members(), rethrow);
 }
 
-asio::awaitable<void> MembershipManager::change(const char* method, NodeId node, const char* what) {
-  std::string name = method;
+asio::awaitable<void> MembershipManager::hand_over(NodeId node) {
+  constexpr const char* kWhat = "leadership to the preferred zone";
+  std::string name = "cluster.transfer_leader";
   nlohmann::json params = {{"node_id", node.value}};
   const RpcResult result = co_await methods_.call(std::move(name), std::move(params), self_);
   if (const auto* error = std::get_if<RpcError>(&result)) {
-    log_.warning(absl::StrCat(what, ": failed"),
+    log_.warning(absl::StrCat(kWhat, ": failed"),
                  {{"node", node.value}, {"reason", error->message}});
   } else {
-    log_.info(what, {{"node", node.value}});
+    log_.info(kWhat, {{"node", node.value}});
   }
-}
-
-asio::awaitable<void> MembershipManager::hand_over(NodeId node) {
-  co_await change("cluster.transfer_leader", node, "leadership to the preferred zone");
   is_busy_ = false;
 }
 
@@ -134,40 +134,16 @@ asio::awaitable<void> MembershipManager::look_at_members() {
   const auto* status = std::get_if<nlohmann::json>(&result);
   if (status != nullptr && !is_stopping_) {
     const Nanos now = monotonic_now();
-    MembershipFacts facts = membership_facts(*status, state_.table(), now);
-    facts.candidates &= ~foreign_nodes(state_.disagreements(), facts.leader);
-    facts.seen = state_.table().mask_of(&NodeEntry::lives);
+    const MembershipFacts facts = membership_facts(*status, state_, now);
     const std::uint64_t members = facts.voters | facts.learners;
     const std::uint64_t known = state_.table().mask_of(&NodeEntry::is_configured);
-    const ConsensusConfig& config = state_.config().consensus;
-    const bool is_automatic = config.membership == MembershipMode::kAutomatic;
+    const bool is_automatic = facts.is_automatic;
     state_.known().member_gaps = {
         .not_members = is_automatic ? 0 : facts.candidates & ~members,
         .not_known = members & ~known,
         .gone = is_automatic ? 0 : members & known & state_.table().gone_for(kGoneForLong, now)};
-    if (is_automatic && (*status)["role"] == "leader") {
-      policy_.set_missing_max(seconds(config.remove_missing_after_s));
-      co_await take(policy_.look(facts, now));
-    }
   }
   is_busy_ = false;
-}
-
-asio::awaitable<void> MembershipManager::take(MembershipStep step) {
-  using enum MembershipStep::Kind;
-  switch (step.kind) {
-    case kNone:
-      break;
-    case kAddLearner:
-      co_await change("cluster.add", step.node, "new member of consensus");
-      break;
-    case kPromote:
-      co_await change("cluster.promote", step.node, "member becomes a voter");
-      break;
-    case kRemove:
-      co_await change("cluster.remove", step.node, "missing member removed");
-      break;
-  }
 }
 
 }  // namespace ringroad::control

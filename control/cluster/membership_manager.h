@@ -1,6 +1,4 @@
-// Changes of consensus that the leader's control process makes by itself, as the configuration
-// says: it hands leadership to the preferred zone, and adds, promotes and removes members. It uses
-// the methods that people use, and the audit log names it.
+// Hands leadership to the preferred zone, by the method that people use.
 //
 // Also compares Raft's members with the nodes that are known, for cluster.status. And it writes to
 // the log which zones lack a voter, as soon as all nodes have told whether they vote.
@@ -15,14 +13,14 @@
 #include "asio/io_context.hpp"
 #include "control/base/log.h"
 #include "control/core/leader_choice.h"
-#include "control/core/membership_policy.h"
+#include "control/core/lifecycle/membership_policy.h"
 #include "control/rpc/server.h"
 #include "control/state/node_model.h"
 
 namespace ringroad::control {
 
-// The leader's facts about members, from the result of raft.status and the table of all nodes.
-MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeTable& table,
+// From the result of raft.status, and the table of all nodes.
+MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeModel& state,
                                  Nanos now);
 
 class MembershipManager {
@@ -41,15 +39,12 @@ class MembershipManager {
   Nanos pause() const;
   asio::awaitable<void> hand_over(NodeId node);
   asio::awaitable<void> look_at_members();
-  asio::awaitable<void> take(MembershipStep step);
-  asio::awaitable<void> change(const char* method, NodeId node, const char* what);
 
   asio::io_context& loop_;
   RpcHandler& methods_;
   NodeModel& state_;
   Log& log_;
   const std::shared_ptr<RpcClient> self_;
-  MembershipPolicy policy_{{}};
   bool is_busy_ = false, is_stopping_ = false;
   Nanos last_look_;  // at the members
   HandOverPace hand_overs_;

@@ -12,6 +12,8 @@
 #include "control/tls/credentials.h"
 #include "control/tls/fips_provider.h"
 #include "control/tls/tls_context.h"
+#include "dataplane/config/edit.h"
+#include "dataplane/config/kept_rights.h"
 #include "dataplane/config/schema.h"
 #include "dataplane/kernels/choose.h"
 
@@ -96,7 +98,9 @@ Configuration::Configuration(std::string file, const NodeConfig& config, ConfigS
       on_change_(std::move(on_change)),
       versions_(file_),
       text_(read_text(file_).value_or("")),
-      version_(versions_.find(text_)) {}
+      version_(versions_.find(text_)) {
+  remember_rights(file_, applied_);
+}
 
 void Configuration::on_dataplane(const std::optional<NodeConfig>& started) {
   // A change under way ends first, in failure, since its dataplane is gone: the file is as it was.
@@ -118,6 +122,7 @@ void Configuration::read_file_again() {
   version_ = next_version();
   text_ = *text;
   applied_ = *config;
+  remember_rights(file_, applied_);
 }
 
 asio::awaitable<void> Configuration::reconcile(std::vector<ConfigStep> differences) {
@@ -145,6 +150,7 @@ absl::StatusOr<NodeConfig> Configuration::read(const std::string& text,
                                                const std::string& name) const {
   auto config = parse_config(text, name);
   if (!config.ok()) return config.status();
+  if (!applied_.rights.rules.empty()) keep_restricted(*config);
   const NodeId ours = applied_.local_node.node_id;
   if (config->local_node.node_id != ours) {
     return absl::InvalidArgumentError(
@@ -247,6 +253,17 @@ asio::awaitable<RpcResult> Configuration::apply(ApplyRequest request) {
   co_return result;
 }
 
+absl::StatusOr<Configuration::Edited> Configuration::edit(const std::string& key,
+                                                          const std::optional<Json>& value) const {
+  const auto text = read_text(file_);
+  if (!text.ok()) return text.status();
+  auto document = edit_config(*text, file_, key, value);
+  if (!document.ok()) return document.status();
+  auto config = read(document->dump(), file_);
+  if (!config.ok()) return config.status();
+  return Edited{*std::move(document), *std::move(config)};
+}
+
 asio::awaitable<RpcResult> Configuration::rollback(std::optional<std::uint64_t> to, bool dry_run,
                                                    bool by_owner) {
   const std::uint64_t number = to.value_or(version_.before);
@@ -334,6 +351,7 @@ asio::awaitable<RpcResult> Configuration::carry_out(Plan plan) {
 
   file_fault_.clear();
   applied_ = plan.config;
+  remember_rights(file_, applied_);
   running_ = with_runtime_changes(running_, applied_);
   version_ = plan.version;
   text_ = plan.text;

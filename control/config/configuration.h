@@ -86,6 +86,13 @@ class Configuration {
   nlohmann::json get() const;
   nlohmann::json check(const nlohmann::json& document) const;
   RpcResult diff(const nlohmann::json& document) const;
+  // The file with one key changed, or without a value removed, for apply().
+  struct Edited {
+    nlohmann::json document;
+    NodeConfig config;
+  };
+  absl::StatusOr<Edited> edit(const std::string& key,
+                              const std::optional<nlohmann::json>& value) const;
   asio::awaitable<RpcResult> apply(ApplyRequest request);
   // To the version before the one in force, or to the one that is named.
   asio::awaitable<RpcResult> rollback(std::optional<std::uint64_t> to, bool dry_run, bool by_owner);

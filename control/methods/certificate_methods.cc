@@ -1,15 +1,11 @@
 // The first certificate of a new machine: an invitation, and its use. A new member is then
-// added to consensus by the same secret, which may also replace a member or readmit one. And the
-// revocation of a node that has left.
+// added to consensus by the same secret, which may also replace a member or readmit one.
 #include <algorithm>
 #include <bit>
 #include <cstdlib>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "asio/steady_timer.hpp"
-#include "asio/this_coro.hpp"
-#include "control/base/wait_for_call.h"
 #include "control/core/partition.h"
 #include "control/methods/method.h"
 #include "control/tls/issuers.h"
@@ -226,19 +222,19 @@ asio::awaitable<std::optional<RpcError>> remove_replaced(MethodParts& parts, con
     co_return RpcError::conflict(absl::StrCat(
         "node ", node.value, " is running; fix: stop it first, or join without --replace"));
   }
-  if (has_node(members_of(parts), node)) {
-    Json change = {{"node_id", node.value}, {"timeout_seconds", kStrangerSeconds}};
-    RpcResult removed = co_await parts.registry.run(remove_member, std::move(change), nullptr);
-    if (const auto* error = std::get_if<RpcError>(&removed)) co_return *error;
-    co_await see_report(
-        parts, [node](const NodeReport& now) { return !has_node(now.consensus.members, node); });
-  }
+  Json change = {
+      {"node_id", node.value}, {"issued", "keep"}, {"timeout_seconds", kStrangerSeconds}};
+  Removal remove = [&parts](Json rest) {
+    return parts.registry.run(remove_member, std::move(rest), nullptr);
+  };
+  RpcResult removed = co_await remove_and_revoke(parts, std::move(change), std::move(remove));
+  if (const auto* error = std::get_if<RpcError>(&removed)) co_return *error;
+  co_await see_report(
+      parts, [node](const NodeReport& now) { return !has_node(now.consensus.members, node); });
   // Another request for that id may have got ahead meanwhile.
   if (parts.joining.replaced_by(issuer_of(parts), secret, request, monotonic_now())
           .value_or(node) != kNoNode)
     co_return std::nullopt;
-  const absl::Status revoked = revoke_as_issuer(parts.state.config(), node).status();
-  if (!revoked.ok() && !absl::IsNotFound(revoked)) co_return RpcError::of(revoked);
   const absl::Status status =
       parts.joining.replace(secret, request, node, monotonic_now(), keeps_id);
   if (!status.ok()) co_return RpcError::of(status);
@@ -328,105 +324,11 @@ asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_p
   co_return result;
 }
 
-// ---- revoking ----
-
-// The numbers that are on the revocation list once the node is revoked.
-absl::StatusOr<std::vector<std::string>> begin_revocation(const MethodParts& parts, NodeId node) {
-  const NodeConfig& config = parts.state.config();
-  if (!config.security.tls_enabled) {
-    return absl::FailedPreconditionError(
-        "this cluster uses no certificates; fix: stop the node, or block its address");
-  }
-  if (node != config.local_node.node_id && has_node(members_of(parts), node)) {
-    return absl::FailedPreconditionError(absl::StrCat("node ", node.value,
-                                                      " is a member; fix: ringroad cluster remove ",
-                                                      node.value, " --revoke"));
-  }
-  if (can_revoke(config, node)) return revoke_as_issuer(config, node);
-  const Certificate certificate = certificate_to_revoke(config, node);
-  const auto issuers = Issuers::read(config.security.tls_directory);
-  if (issuers.ok() && !issuers->empty()) {
-    std::vector<std::string> marks = issuers->marks_to_revoke(node, certificate.get());
-    if (!marks.empty()) return marks;
-  }
-  if (certificate != nullptr) return std::vector{serial_of(certificate.get())};
-  return absl::FailedPreconditionError(
-      absl::StrCat("this node has not seen the certificate of node ", node.value,
-                   "; fix: repeat the command on the machine that has the authority"));
-}
-
-bool are_revoked(const NodeConfig& config, const std::vector<std::string>& numbers) {
-  const auto lists = read_lists(config.security.tls_directory);
-  return lists.ok() && std::ranges::all_of(numbers, [&](const std::string& number) {
-           return std::ranges::any_of(
-               *lists, [&](const RevocationList& list) { return is_listed(list.get(), number); });
-         });
-}
-
-// Only a node that can issue acts on it. Its answer is the new list.
-void ask_to_revoke(MethodParts& parts, NodeId node) {
-  for (const PeerConfig& peer : parts.state.config().cluster_nodes) {
-    if (!has_link(parts, peer.node_id)) continue;
-    (void)parts.channel.send(peer.node_id, host::kSystemRenewal, make_revoke_request(node));
-  }
-}
-
-std::uint64_t nodes_linked_to(MethodParts& parts, NodeId node) {
-  parts.refresh();
-  const NodeTable& table = parts.state.table();
-  if (node == table.self()) return parts.state.links_up();
-  const Nanos now = monotonic_now();
-  return table.mask_of([&](const NodeEntry& entry) {
-    if (entry.node == table.self()) return has_link(parts, node);
-    return entry.is_fresh(now) && has_node(entry.record.summary->links_up, node);
-  });
-}
-
-// Answers when the revocation has reached this node, and the links to the revoked one are down.
-asio::awaitable<RpcResult> revoke(MethodParts& parts, Json params, std::shared_ptr<RpcClient>) {
-  constexpr Nanos kPause = milliseconds(100);
-  const NodeId node{params.at("node_id").get<std::uint16_t>()};
-  const Nanos timeout = seconds_in(params, "timeout_seconds", 5);
-  asio::steady_timer timer(co_await asio::this_coro::executor);
-  co_await see_report(
-      parts, [node](const NodeReport& now) { return !has_node(now.consensus.members, node); });
-  const auto numbers = begin_revocation(parts, node);
-  if (!numbers.ok()) co_return RpcError::failed(std::string(numbers.status().message()));
-  const Nanos begun = monotonic_now();
-  const bool is_issuer = can_revoke(parts.state.config(), node);
-  for (Nanos next_request = begun; !are_revoked(parts.state.config(), *numbers);) {
-    if (monotonic_now() >= begun + timeout) {
-      co_return RpcError::timed_out(
-          is_issuer ? "this node has not installed the new revocation list; fix: see the log of "
-                      "its control process"
-                    : "no node with the cluster's authority has answered; fix: repeat the command "
-                      "on the machine that has the authority, once its node runs");
-    }
-    if (!is_issuer && monotonic_now() >= next_request) {
-      next_request = monotonic_now() + seconds(1);
-      ask_to_revoke(parts, node);
-    }
-    co_await wait_for(timer, kPause);
-  }
-  while (nodes_linked_to(parts, node) != 0 && monotonic_now() < begun + timeout * 3) {
-    co_await wait_for(timer, kPause);
-  }
-  const std::string& directory = parts.state.config().security.tls_directory;
-  const auto lists = read_lists(directory);
-  if (!lists.ok()) co_return RpcError::of(lists.status());
-  Json result = {{"schema_version", 1},
-                 {"node_id", node.value},
-                 {"still_linked", ids_of(nodes_linked_to(parts, node))},
-                 {"other_roots", other_roots(directory, *lists, *numbers)}};
-  co_return result;
-}
-
 }  // namespace
 
 std::vector<Method> certificate_methods() {
   return {{.name = "certificate.invite", .read = invite},
           {.name = "certificate.join", .act = join},
-          {.name = "certificate.revoke", .act = revoke},
           {.name = "cluster.enroll", .act = enroll}};
 }
 

@@ -124,6 +124,7 @@ Json status_json(const ConsensusReport& s) {
               {"sessions", s.sessions},
               // Control knows these: add_trouble().
               {"halted", nullptr},
+              {"voters_settled", nullptr},
               {"entries_behind", nullptr},
               {"behind_seconds", nullptr},
               {"leader_changes_in_a_minute", nullptr},
@@ -364,6 +365,11 @@ RpcError why_not_changed(const RegistryReply& reply, const ConsensusReport& repo
     error.details["loses_entries"] = request.verb == MembershipVerb::kRemove;
     return error;
   }
+  if (!is_byzantine(report) && reply.error == DIST_REGISTRY_NOT_VOTER) {
+    return RpcError::failed(absl::StrCat("nothing is changed: node ", request.node,
+                                         " is no member; fix: ringroad cluster add ",
+                                         request.node));
+  }
   if (!is_byzantine(report)) return error_of(reply);
   if (reply.error == DIST_REGISTRY_UNKNOWN_KEY) return lacks_key(report, request.node);
   if (!has_node(report.voters, NodeId{report.node})) return may_not_wish(report, request);
@@ -510,6 +516,8 @@ bool shows(const NodeReport& report, NodeId self) {
 }
 
 }  // namespace
+
+Result consensus_status(RegistryCall& call, const Json& params) { return status(call, params); }
 
 Result add_learner(RegistryCall& call, const Json& params) {
   return change(call, params, MembershipVerb::kAddLearner);

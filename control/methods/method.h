@@ -27,6 +27,9 @@
 
 namespace ringroad::control {
 
+class LinkKeys;
+class RecordKeeper;
+
 // The parts of the process that methods use. All outlive the methods.
 struct MethodParts {
   const RpcInterface& interface;
@@ -48,6 +51,8 @@ struct MethodParts {
   // The node's own credentials. Null: none are in force.
   std::function<std::shared_ptr<const Credentials>()> credentials;
   Discovery& discovery;
+  LinkKeys& keys;
+  RecordKeeper& keeper;
 };
 
 // Exactly one of `read`, `act` and `ask` is set. Parameters have passed the method's schema,
@@ -87,13 +92,21 @@ std::vector<Method> registry_methods();
 std::vector<Method> stream_methods();
 std::vector<Method> signature_methods();
 std::vector<Method> balance_methods();
+std::vector<Method> record_methods();
+std::vector<Method> removal_methods();
 
-// The functions of cluster.add, cluster.promote and cluster.remove.
+// The functions of raft.status, cluster.add, cluster.promote and cluster.remove.
+asio::awaitable<RpcResult> consensus_status(RegistryCall& call, const nlohmann::json& params);
 asio::awaitable<RpcResult> add_learner(RegistryCall& call, const nlohmann::json& params);
 asio::awaitable<RpcResult> promote_member(RegistryCall& call, const nlohmann::json& params);
 asio::awaitable<RpcResult> remove_member(RegistryCall& call, const nlohmann::json& params);
 // In the Byzantine mode: the text of a founding file that lists the current voters.
 asio::awaitable<RpcResult> current_founding(RegistryCall& call, const nlohmann::json& params);
+// Takes a member out by `remove`, and ends its access as the parameters of cluster.remove say.
+// `remove` gets the parameters with the time that is left.
+using Removal = std::function<asio::awaitable<RpcResult>(nlohmann::json params)>;
+asio::awaitable<RpcResult> remove_and_revoke(MethodParts& parts, nlohmann::json params,
+                                             Removal remove);
 // Makes "key", which goes after "ttl_seconds". The error is a conflict if the key exists.
 asio::awaitable<RpcResult> claim_key(RegistryCall& call, const nlohmann::json& params);
 
@@ -105,6 +118,9 @@ inline Nanos seconds_in(const nlohmann::json& params, const char* key, double mi
 // Whether /rights applies to the client now.
 bool is_restricted(const MethodParts& parts, const RpcClient* client);
 
+// The error for a local user who may not use consensus.
+std::optional<RpcError> fault_of_consensus_access(const MethodParts& parts,
+                                                  const RpcClient* client);
 // The error while no dataplane is attached that moves.
 std::optional<RpcError> fault_of_dataplane(const MethodParts& parts);
 

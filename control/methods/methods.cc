@@ -4,6 +4,7 @@
 #include "asio/steady_timer.hpp"
 #include "asio/this_coro.hpp"
 #include "control/base/wait_for_call.h"
+#include "control/cluster/record_keeper.h"
 #include "dataplane/base/check.h"
 #include "dataplane/host/permits.h"
 #include "dataplane/system/clock.h"
@@ -60,6 +61,10 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
     if (state.is_live())
       method.adds(state.report().consensus, state.trouble(), state.table(),
                   state.verdict(monotonic_now()), *answer);
+    if (answer->contains("voters_settled")) {
+      (*answer)["voters_settled"] =
+          Reconciler::are_voters_settled(parts.keeper.record(), parts.keeper.observe());
+    }
   }
   co_return result;
 }
@@ -71,7 +76,7 @@ Methods::Methods(MethodParts parts) : parts_(std::move(parts)) {
        {status_methods(), member_methods(), link_methods(), network_methods(), config_methods(),
         capture_methods(), certificate_methods(), consensus_methods(), registry_methods(),
         signature_methods(), balance_methods(), service_methods(), stream_methods(),
-        trace_methods()}) {
+        trace_methods(), record_methods(), removal_methods()}) {
     for (const Method& method : group) {
       RR_CHECK(parts_.interface.has_method(method.name));
       RR_CHECK(method.ask != nullptr ||
@@ -96,6 +101,14 @@ asio::awaitable<RpcResult> Methods::call(std::string name, nlohmann::json params
     parts_.refresh();
     co_return method.read(parts_, params);
   }
+  if (method.ask == remove_member) {
+    if (auto fault = fault_of_consensus_access(parts_, client.get())) co_return *fault;
+    Removal remove = [this, &method, client](nlohmann::json rest) {
+      return ask_consensus(parts_, method, std::move(rest), client, nullptr);
+    };
+    RpcResult answer = co_await remove_and_revoke(parts_, std::move(params), std::move(remove));
+    co_return answer;
+  }
   if (method.ask != nullptr) {
     RpcResult answer =
         co_await ask_consensus(parts_, method, std::move(params), client, caller.permit());
@@ -117,6 +130,13 @@ void Methods::on_gone(const RpcClient& client) {
 bool is_restricted(const MethodParts& parts, const RpcClient* client) {
   return client != nullptr && client->user() != nullptr && !client->is_owner() &&
          !parts.state.config().rights.rules.empty();
+}
+
+std::optional<RpcError> fault_of_consensus_access(const MethodParts& parts,
+                                                  const RpcClient* client) {
+  const std::string& socket = parts.state.config().host.socket;
+  if (client == nullptr || client->may_open(socket)) return std::nullopt;
+  return may_not_open(absl::StrCat(socket, ": ", std::strerror(EACCES)));
 }
 
 std::optional<RpcError> fault_of_dataplane(const MethodParts& parts) {

@@ -21,6 +21,7 @@
 #include "control/base/rethrow.h"
 #include "control/base/wait_for_call.h"
 #include "control/state/zones.h"
+#include "dataplane/config/kept_rights.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
@@ -31,11 +32,6 @@ constexpr Nanos kReconcilePause = seconds(10);
 
 // Since the start. Until then, the dataplane keeps the links that discovery led to before.
 constexpr Nanos kPeersTellWithin = seconds(10);
-
-// Where discovered peers are kept: beside the configuration, or else where the sockets are.
-std::vector<std::string> peer_files_of(const std::string& config_file, const NodeConfig& config) {
-  return {absl::StrCat(config_file, ".peers"), absl::StrCat(config.control.socket, ".peers")};
-}
 
 constexpr Nanos kBalancePause = milliseconds(100);
 
@@ -84,7 +80,8 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
            .receive = [this](bool on) { channel_.receive_datagrams(on); },
            .credentials = [this] { return keys_.credentials(); },
            .on_change = [this] { take_up_peers(); },
-           .files = peer_files_of(options.config_file, options.config)}),
+           .files = std::ranges::to<std::vector>(
+               side_files(options.config_file, options.config, ".peers"))}),
       gossip_(loop, channel_, state_, log),
       duplicates_(discovery_, log),
       registry_link_(loop, options.config.host.socket),
@@ -93,6 +90,15 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
                 options.config.host.group),
       streams_(loop, registry_link_),
       balancing_(options.config, services_, log),
+      keeper_({.loop = loop,
+               .state = state_,
+               .configuration = configuration_,
+               .keys = keys_,
+               .joining = joining_,
+               .link = registry_link_,
+               .worker = worker_,
+               .log = log,
+               .refresh = [this] { refresh(); }}),
       methods_({.interface = interface_,
                 .state = state_,
                 .restart_commands = restart_commands_,
@@ -109,7 +115,9 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
                 .dataplane_fault = [this] { return dataplane_fault(); },
                 .worker = worker_,
                 .credentials = [this] { return keys_.credentials(); },
-                .discovery = discovery_}),
+                .discovery = discovery_,
+                .keys = keys_,
+                .keeper = keeper_}),
       audited_methods_(interface_, methods_, audit_),
       server_(loop,
               {.socket = options.config.control.socket,
@@ -162,6 +170,7 @@ absl::Status ControlProcess::start() {
   asio::co_spawn(loop_, keep_time(), rethrow);
   asio::co_spawn(loop_, registry_link_.run(), rethrow);
   asio::co_spawn(loop_, services_.run(), rethrow);
+  asio::co_spawn(loop_, keeper_.run(audited_methods_), rethrow);
   asio::co_spawn(loop_, feed_watchdog(), rethrow);
   balancing_.start();
   asio::co_spawn(loop_, keep_balance(), rethrow);
@@ -186,6 +195,7 @@ void ControlProcess::stop() {
   balance_.cancel();
   gossip_.stop();
   keys_.stop();
+  keeper_.stop();
   membership_manager_.stop();
   page_.stop();
   channel_.stop();
@@ -259,7 +269,7 @@ void ControlProcess::tick() {
   refresh();
   const Nanos now = monotonic_now();
   if (state_.is_live()) keys_.set_members(state_.report().consensus.members);
-  keys_.tick(state_.table(), now);
+  keys_.tick(state_.table());
   state_.set_secret_problems(keys_.problems());
   state_.known().certificate = keys_.certificate();
   restart_commands_.add_advice(state_.table().self(), state_.known().certificate);

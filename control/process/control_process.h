@@ -22,6 +22,7 @@
 #include "control/cluster/gossip_driver.h"
 #include "control/cluster/membership_manager.h"
 #include "control/cluster/partition_watch.h"
+#include "control/cluster/record_keeper.h"
 #include "control/config/config_steps.h"
 #include "control/config/configuration.h"
 #include "control/discovery/discovery.h"
@@ -122,6 +123,7 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   Worker worker_;
   Joining joining_;
   Balancing balancing_;
+  RecordKeeper keeper_;
   Methods methods_;
   AuditedHandler audited_methods_;
   RpcServer server_;

@@ -197,7 +197,7 @@ asio::awaitable<void> LinkKeys::pass_on_if_voter(NodeId from, Task task) {
   if (has_node(voters, from) && !is_stopped_) run(std::move(task));
 }
 
-void LinkKeys::tick(const NodeTable& table, Nanos now) {
+void LinkKeys::tick(const NodeTable& table) {
   standing_.is_attached = channel_.is_attached();
   if (!is_ticking_) {
     run([standing =
@@ -209,25 +209,7 @@ void LinkKeys::tick(const NodeTable& table, Nanos now) {
   issuer_ranks_[self_] = state_.issuer_rank;
   for (const auto& [peer, agreement] : agreements_)
     issuer_ranks_[peer] = table.at(peer).record.issuer;
-  renew_what_is_due(table, now);
   pump();
-}
-
-void LinkKeys::renew_what_is_due(const NodeTable& table, Nanos now) {
-  const RenewalFacts due = renewal_facts();
-  std::vector<NodeId> ask;
-  if (due.can_issue) ask.push_back(self_);
-  for (const auto& [peer, agreement] : agreements_) {
-    const NodeEntry& entry = table.at(peer);
-    if (entry.link_up && entry.is_fresh(now) && entry.record.can_issue()) ask.push_back(peer);
-  }
-  std::ranges::stable_sort(ask, {}, [this](NodeId node) { return issuer_ranks_[node]; });
-  const auto& own = table.at(self_).record.summary;
-  const bool is_voter = own && (own->consensus == ConsensusPart::kFollower ||
-                                own->consensus == ConsensusPart::kLeader);
-  if (due.is_node_due) renew(CertificateKind::kNode, ask, now);
-  if (due.lacks_issuer_key && is_voter) renew(CertificateKind::kIssuer, ask, now);
-  if (due.is_gateway_due) renew(CertificateKind::kGateway, ask, now);
 }
 
 // A few in each turn of the loop. A revoked peer's secrets end, and the others are renewed.

@@ -47,7 +47,7 @@ class LinkKeys {
     on_handshake_ = std::move(call);
   }
   // Once a second.
-  void tick(const NodeTable& table, Nanos now);
+  void tick(const NodeTable& table);
   // The members of the consensus configuration; 0: not known. Only members sign for others.
   void set_members(std::uint64_t members) { standing_.members = members; }
   // Only voters get an issuing key. `ask` returns their mask, or 0 if consensus does not answer.
@@ -97,7 +97,6 @@ class LinkKeys {
   void take_up(CertificateState state, const Outbox& outbox);
   asio::awaitable<void> pass_on_if_voter(NodeId from, Task task);
   void recall_peers();
-  void renew_what_is_due(const NodeTable& table, Nanos now);
   void judge_some_peers(Nanos now);
   Nanos pump_one(NodeId peer, KeyAgreement& agreement, Nanos now);
   Nanos give_turns(Nanos now);

@@ -148,15 +148,11 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
   return true;
 }
 
-std::vector<std::string> other_roots(const std::string& directory, const RevocationLists& lists,
-                                     const std::vector<std::string>& numbers) {
-  const std::vector<Certificate> authorities = authorities_in(directory, "node");
-  std::vector<X509*> covered;  // the signers of these lists, and the authorities above them
-  for (const RevocationList& list : lists) {
-    const auto has = [&](const std::string& number) { return is_listed(list.get(), number); };
-    if (std::ranges::none_of(numbers, has)) continue;
-    if (X509* const signer = signer_of(list.get(), authorities)) covered.push_back(signer);
-  }
+namespace {
+
+// The roots among `authorities` that are above none of `covered`.
+std::vector<std::string> roots_besides(std::vector<X509*> covered,
+                                       const std::vector<Certificate>& authorities) {
   if (covered.empty()) return {};
   const auto is_covered = [&](X509* one) { return std::ranges::count(covered, one) != 0; };
   for (std::size_t i = 0; i < covered.size(); ++i) {
@@ -178,6 +174,26 @@ std::vector<std::string> other_roots(const std::string& directory, const Revocat
     }
   }
   return roots;
+}
+
+}  // namespace
+
+std::vector<std::string> other_roots(const std::string& directory, const RevocationLists& lists,
+                                     const std::vector<std::string>& numbers) {
+  const std::vector<Certificate> authorities = authorities_in(directory, "node");
+  std::vector<X509*> signers;
+  for (const RevocationList& list : lists) {
+    const auto has = [&](const std::string& number) { return is_listed(list.get(), number); };
+    if (std::ranges::none_of(numbers, has)) continue;
+    if (X509* const signer = signer_of(list.get(), authorities)) signers.push_back(signer);
+  }
+  return roots_besides(std::move(signers), authorities);
+}
+
+std::vector<std::string> other_roots(const std::string& directory) {
+  const auto own = read_certificates(directory + "/node.pem");
+  if (!own.ok()) return {};
+  return roots_besides({own->front().get()}, authorities_in(directory, "node"));
 }
 
 absl::Status trusts_other_root(const std::string& who, const std::string& root) {

@@ -49,6 +49,8 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
 // if none of these lists is from an authority of that node.
 std::vector<std::string> other_roots(const std::string& directory, const RevocationLists& lists,
                                      const std::vector<std::string>& numbers);
+// Likewise, besides the root of the node's own certificate.
+std::vector<std::string> other_roots(const std::string& directory);
 // The error of a revocation that is incomplete because `who` trusts such a root.
 absl::Status trusts_other_root(const std::string& who, const std::string& root);
 inline constexpr char kOtherRootsFix[] =

@@ -21,6 +21,7 @@ constexpr std::size_t kCertificatesMax = 8;
 // made here is never one for a handshake.
 constexpr std::string_view purpose_of(Signed what) {
   using namespace std::string_view_literals;
+  if (what == Signed::kRecord) return "Ringroad, entry of the record, 1\0"sv;
   return what == Signed::kBeacon ? "Ringroad, beacon of a node, 1\0"sv
                                  : "Ringroad, data of a program, 1\0"sv;
 }

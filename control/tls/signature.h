@@ -25,7 +25,7 @@ inline constexpr std::size_t kSignedBytesMax = 64 * 1024;
 inline constexpr std::size_t kSignatureBytesMax = 16 * 1024;
 
 // A signature for one of them is none for the other: programs may have signed what they like.
-enum class Signed : std::uint8_t { kProgramData, kBeacon };
+enum class Signed : std::uint8_t { kProgramData, kBeacon, kRecord };
 
 // Invariant: `data` has at most kSignedBytesMax bytes.
 absl::StatusOr<std::string> make_signature(const Credentials& own, std::string_view data,

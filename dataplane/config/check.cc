@@ -309,24 +309,26 @@ void check_ports(const Json& document, const NodeConfig& config, ConfigFaults& f
   }
 }
 
+// The longest frame, and its trailer. Links over IPv6 have the shorter frames.
+std::pair<std::uint32_t, std::uint32_t> frame_sizes_of(const NodeConfig& config) {
+  const std::size_t header_bytes =
+      config.ipv6().has_address() ? Stack::kIpv6AndUdpBytes : Stack::kIpv4AndUdpBytes;
+  const std::size_t trailer =
+      config.security.tls_enabled ? trailer_bytes_of(config.security.suite) : kChecksumBytes;
+  return {static_cast<std::uint32_t>(
+              std::min<std::size_t>(config.ports[0].mtu - header_bytes, kFrameBytesMax)),
+          static_cast<std::uint32_t>(trailer)};
+}
+
 // Checks that a link has room to reassemble the longest message. Links use the same arithmetic and
 // refuse longer messages.
 void check_held_frames(const NodeConfig& config, ConfigFaults& faults) {
   constexpr std::uint64_t kHeldFramesMost = 65'536;  // the schema's maximum
   const LimitsConfig& limits = config.limits;
   const std::uint32_t mtu = config.ports[0].mtu;
-  // Links over IPv6 have the shorter frames.
-  const std::size_t header_bytes =
-      config.ipv6().has_address() ? Stack::kIpv6AndUdpBytes : Stack::kIpv4AndUdpBytes;
-  const auto frame_bytes_max =
-      static_cast<std::uint32_t>(std::min<std::size_t>(mtu - header_bytes, kFrameBytesMax));
-  const auto trailer = static_cast<std::uint32_t>(
-      config.security.tls_enabled ? trailer_bytes_of(config.security.suite) : kChecksumBytes);
+  const auto [frame_bytes_max, trailer] = frame_sizes_of(config);
   const std::uint32_t copies = limits.copied_frames(config.ports[0]);
-  const std::uint64_t needed =
-      std::max<std::uint64_t>(
-          held_frames_needed(limits.message_bytes_max, frame_bytes_max, trailer), copies) -
-      copies;
+  const std::uint64_t needed = held_frames_for_messages(config);
   if (limits.held_frames >= needed) return;
   const std::uint32_t share = held_frames_share(limits.held_frames + copies);
   const std::string mend = needed <= kHeldFramesMost ? absl::StrCat("at least ", needed)
@@ -485,6 +487,14 @@ std::vector<std::string> keys_of_other_kinds(PortKind kind) {
   std::vector<std::string> keys = kind_keys();
   std::erase_if(keys, [kind](const std::string& key) { return row_of(kind).has_key(key); });
   return keys;
+}
+
+std::uint64_t held_frames_for_messages(const NodeConfig& config) {
+  const auto [frame_bytes_max, trailer] = frame_sizes_of(config);
+  const std::uint64_t copies = config.limits.copied_frames(config.ports[0]);
+  const std::uint64_t frames =
+      held_frames_needed(config.limits.message_bytes_max, frame_bytes_max, trailer);
+  return std::max(frames, copies) - copies;
 }
 
 void check_config(const Json& document, const NodeConfig& config, ConfigFaults& faults) {

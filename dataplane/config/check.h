@@ -14,6 +14,9 @@ namespace ringroad {
 // order: the n-th stands at /cluster_nodes/n.
 void check_config(const nlohmann::json& document, const NodeConfig& config, ConfigFaults& faults);
 
+// The least /limits/held_frames for the longest message.
+std::uint64_t held_frames_for_messages(const NodeConfig& config);
+
 // Whether one host can have the address, and the node has a way there.
 bool can_reach(const NodeConfig& config, const IpAddress& address);
 

@@ -10,6 +10,7 @@
 #include "dataplane/config/check.h"
 #include "dataplane/config/config.h"
 #include "dataplane/config/fault.h"
+#include "dataplane/config/kept_rights.h"
 #include "dataplane/config/keys.h"
 #include "dataplane/config/schema.h"
 #include "dataplane/config/strict_json.h"
@@ -83,7 +84,9 @@ absl::StatusOr<NodeConfig> read_config(const std::string& path) {
   const auto text = read_to_end(opened.file.get(), kConfigBytesMax + 1);
   if (!text)
     return absl::NotFoundError(absl::StrCat(path, ": cannot be read: ", std::strerror(errno)));
-  return parse_config(*text, path);
+  auto config = parse_config(*text, path);
+  if (config.ok() && has_had_rights(path, *config)) keep_restricted(*config);
+  return config;
 }
 
 }  // namespace ringroad

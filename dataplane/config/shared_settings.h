@@ -1,5 +1,5 @@
-// The settings that must be the same on all nodes of a cluster. A joining node copies them, and
-// `cluster status` reports differences. tools/manual/clusters.md gives the reason for each.
+// The settings that must be the same on all nodes of a cluster. The cluster's record has them, a
+// joining node copies them, and `cluster status` reports differences.
 #pragma once
 
 #include <span>

@@ -10,6 +10,7 @@ subdir('gossip')
 subdir('balance')
 subdir('streams')
 subdir('histories')
+subdir('lifecycle')
 subdir('agents')
 
 # Each run is a program and its arguments. The suite sim has a few fixed seeds.

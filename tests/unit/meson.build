@@ -132,7 +132,8 @@ unit_programs = {
     'tests': {
       'control-pure': ['control', ['consensus_trouble', 'core', 'dns_answer',
         'disagreement', 'verdict',
-        'gossip', 'peer_book', 'phi_accrual', 'problems', 'trace_book', 'membership_policy']],
+        'gossip', 'peer_book', 'phi_accrual', 'problems', 'trace_book', 'membership_policy',
+        'reconciler']],
     },
   },
   'control_simulations': {

@@ -34,6 +34,7 @@ StatusCode code_of(const nlohmann::json& error) {
   for (const auto& [name, code] : kKinds) {
     if (kind == name) return code;
   }
+  if (number_of(error, "code") == kNoSuchMethod) return StatusCode::kUnimplemented;
   return number_of(error, "code") == kInvalidParams ? StatusCode::kInvalidArgument
                                                     : StatusCode::kInternal;
 }

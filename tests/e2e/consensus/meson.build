@@ -19,6 +19,8 @@ test('consensus_generator', find_program('generator_test.py'),
 registry_history = executable('registry-history',
   'recorded_history.cc', 'registry_client.cc', 'registry_history.cc', 'registry_load.cc',
   dependencies: [history_dep, client_dep, threads_dep])
+record_forger = executable('record-forger', 'record_forger.cc', cpp_args: coroutine_args,
+  override_options: cold_options, dependencies: control_shared_dep)
 test('faults', find_program('faults_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [control_exe, dataplane_exe, fabric_exe, ringroad_exe, log_tool_exe,

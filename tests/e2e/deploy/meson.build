@@ -21,3 +21,8 @@ test('units', find_program('units_test.py'),
 test('quickstart', find_program('quickstart_test.py'),
   args: ['--build', meson.project_build_root()],
   suite: 'e2e', protocol: 'tap', timeout: 240)
+test('record', find_program('record_test.py'),
+  args: ['--build', meson.project_build_root()],
+  depends: [dataplane_exe, fabric_exe, control_exe, log_tool_exe, ringroad_exe, liar_exe,
+            record_forger],
+  suite: 'e2e', protocol: 'tap', timeout: 600)

@@ -346,12 +346,12 @@ TEST_F(Keepers, TheEventLoopGoesOnWhileAListCannotBeWritten) {
     TrustFacts facts;
     for (const auto& name : removal.facts) facts[name];
     keys.learn(facts);
-    keys.tick(table, monotonic_now());
+    keys.tick(table);
     loop.poll();
     EXPECT_FALSE(std::filesystem::exists(folder(1) + "/crl.pem"));
   }
   while (!keys.trust_facts().contains(removal.facts.at(0))) {
-    keys.tick(table, monotonic_now());
+    keys.tick(table);
     loop.run_one();
   }
   EXPECT_THAT(serials_in(read_lists(own(1))->at(0).get()),

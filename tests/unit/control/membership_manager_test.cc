@@ -136,18 +136,15 @@ TEST_F(MembershipManagerTest, NamesMembersThatGossipHasMissedForLong) {
   }));
 }
 
-TEST_F(MembershipManagerTest, AddsAndPromotesANodeWhereMembershipIsAutomatic) {
+TEST_F(MembershipManagerTest, NamesNoNodeThatIsAboutToBeAddedAutomatically) {
   config_.consensus.membership = MembershipMode::kAutomatic;
   start();
-  EXPECT_EQ(methods_.changes, Changes{"cluster.add 4"});
-  EXPECT_TRUE(state_->known().member_gaps.empty()) << "it is being added";
+  EXPECT_TRUE(state_->known().member_gaps.empty());
   methods_.status["learners"] = Json::array({4});
   methods_.status["members"].push_back(member(4, false, 100, true));
-  pass(seconds(5));
-  EXPECT_EQ(methods_.changes.size(), 1u) << "it lacks entries";
+  EXPECT_EQ(membership_facts(methods_.status, *state_, now_).caught_up, 0U);
   methods_.status["members"][3] = member(4, false, 4'990, true);
-  pass(seconds(5));
-  EXPECT_EQ(methods_.changes.back(), "cluster.promote 4");
+  EXPECT_EQ(membership_facts(methods_.status, *state_, now_).caught_up, bits({kFour}));
 }
 
 TEST_F(MembershipManagerTest, HandsLeadershipToThePreferredZoneNowAndThen) {

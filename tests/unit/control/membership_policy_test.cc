@@ -1,5 +1,5 @@
 // Which change of the members is decided next, and that no run of changes costs the quorum.
-#include "control/core/membership_policy.h"
+#include "control/core/lifecycle/membership_policy.h"
 
 #include <gtest/gtest.h>
 
@@ -22,6 +22,29 @@ struct Case {
   MembershipStep at_once, later;  // and when all has been so for kMissingMax
 };
 
+MembershipFacts automatic(MembershipFacts facts, Nanos missing_max = kMissingMax) {
+  facts.leader = kOne;
+  facts.may_vote = kEveryNode;
+  facts.is_automatic = true;
+  facts.missing_max = missing_max;
+  return facts;
+}
+
+TEST(MembershipPolicy, OnlyPromotesThoseWhoLeaveItTheChoiceUnlessMembershipIsAutomatic) {
+  const std::uint64_t living = bits({kOne, kTwo, kThree, kFive});
+  MembershipFacts facts{.leader = kOne,
+                        .voters = bits({kOne}),
+                        .learners = bits({kTwo, kThree, kFour}),
+                        .living = living,
+                        .caught_up = living,
+                        .candidates = living};
+  MembershipPolicy policy;
+  EXPECT_EQ(policy.look(facts, kStart), MembershipStep{});
+  EXPECT_EQ(policy.look(facts, kStart + seconds(9'000)), MembershipStep{});
+  facts.may_vote = facts.learners;
+  EXPECT_EQ(policy.look(facts, kStart + seconds(9'001)), (MembershipStep{kPromote, kTwo}));
+}
+
 TEST(MembershipPolicy, DecidesOneStep) {
   const std::uint64_t three = bits({kOne, kTwo, kThree});
   const std::uint64_t two = bits({kOne, kTwo});
@@ -31,10 +54,29 @@ TEST(MembershipPolicy, DecidesOneStep) {
        {.voters = three, .living = three, .candidates = three | bits({kFour, kFive})},
        {kAddLearner, kFour},
        {kAddLearner, kFour}},
-      {"a learner that has caught up, and a new node",
+      {"a fourth voter would survive no further failure",
+       {.voters = three,
+        .learners = bits({kFour, kFive}),
+        .living = three | bits({kFour, kFive}),
+        .caught_up = bits({kFour})},
+       {},
+       {}},
+      {"a learner that takes the place of a voter",
        {.voters = three,
         .learners = bits({kFour}),
         .living = three | bits({kFour}),
+        .caught_up = bits({kFour}),
+        .leaving = bits({kThree})},
+       {kPromote, kFour},
+       {kPromote, kFour}},
+      {"seven voters are enough",
+       {.voters = 0x7f, .learners = 0x180, .living = 0x1ff, .caught_up = 0x180},
+       {},
+       {}},
+      {"a learner that has caught up, and a new node",
+       {.voters = two,
+        .learners = bits({kFour}),
+        .living = two | bits({kFour}),
         .caught_up = bits({kFour}),
         .candidates = bits({kFive})},
        {kPromote, kFour},
@@ -61,21 +103,20 @@ TEST(MembershipPolicy, DecidesOneStep) {
       {"nobody votes", {.candidates = three}, {}, {}},
   };
   for (Case one : cases) {
-    one.facts.leader = kOne;
-    MembershipPolicy policy({.missing_max = kMissingMax});
+    one.facts = automatic(one.facts);
+    MembershipPolicy policy;
     EXPECT_EQ(policy.look(one.facts, kStart), one.at_once) << one.what;
     EXPECT_EQ(policy.look(one.facts, kStart + kMissingMax), one.later) << one.what;
   }
 }
 
 TEST(MembershipPolicy, AChangeThatIsRefusedAgainLetsOthersPass) {
-  MembershipPolicy policy({});
-  const MembershipFacts facts{.leader = kOne,
-                              .voters = bits({kOne}),
-                              .learners = bits({kFour}),
-                              .living = bits({kOne, kFour}),
-                              .caught_up = bits({kFour}),
-                              .candidates = bits({kFive})};
+  MembershipPolicy policy;
+  const MembershipFacts facts = automatic({.voters = bits({kOne, kTwo}),
+                                           .learners = bits({kFour}),
+                                           .living = bits({kOne, kTwo, kFour}),
+                                           .caught_up = bits({kFour}),
+                                           .candidates = bits({kFive})});
   Nanos now = kStart;
   for (const NodeId node : {kFour, kFour, kFive, kFive, kFour}) {
     now = now + seconds(30);
@@ -84,20 +125,20 @@ TEST(MembershipPolicy, AChangeThatIsRefusedAgainLetsOthersPass) {
 }
 
 TEST(MembershipPolicy, WaitsUntilTheLastChangeIsSeenOrGivenUp) {
-  MembershipPolicy policy({.missing_max = kMissingMax, .patience = seconds(30)});
+  MembershipPolicy policy;
   const std::uint64_t all = bits({kOne, kTwo, kThree});
-  MembershipFacts facts{.leader = kOne, .voters = bits({kOne}), .living = all, .candidates = all};
+  MembershipFacts facts = automatic({.voters = bits({kOne}), .living = all, .candidates = all});
   EXPECT_EQ(policy.look(facts, kStart), (MembershipStep{kAddLearner, kTwo}));
-  EXPECT_EQ(policy.look(facts, kStart + seconds(29)), MembershipStep{});
-  EXPECT_EQ(policy.look(facts, kStart + seconds(30)), (MembershipStep{kAddLearner, kTwo}));
+  EXPECT_EQ(policy.look(facts, kStart + seconds(4)), MembershipStep{});
+  EXPECT_EQ(policy.look(facts, kStart + seconds(5)), (MembershipStep{kAddLearner, kTwo}));
   facts.learners = bits({kTwo});
-  EXPECT_EQ(policy.look(facts, kStart + seconds(31)), (MembershipStep{kAddLearner, kThree}));
+  EXPECT_EQ(policy.look(facts, kStart + seconds(6)), (MembershipStep{kAddLearner, kThree}));
 }
 
 TEST(MembershipPolicy, CountsAnewWhenAMemberWasBackOrAnotherNodeLed) {
-  MembershipPolicy policy({.missing_max = kMissingMax});
+  MembershipPolicy policy;
   const std::uint64_t all = bits({kOne, kTwo, kThree});
-  const MembershipFacts whole{.leader = kOne, .voters = all, .living = all};
+  const MembershipFacts whole = automatic({.voters = all, .living = all});
   MembershipFacts broken = whole;
   broken.living = bits({kOne, kTwo});
   policy.look(broken, kStart);
@@ -113,8 +154,8 @@ TEST(MembershipPolicy, CountsAnewWhenAMemberWasBackOrAnotherNodeLed) {
 TEST(MembershipPolicy, KeepsAQuorumAndChangesOneMemberAtATime) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     Prng prng(seed);
-    MembershipPolicy policy({.missing_max = seconds(60), .patience = seconds(10)});
-    MembershipFacts facts{.leader = kOne, .voters = bits({kOne, kTwo, kThree})};
+    MembershipPolicy policy;
+    MembershipFacts facts = automatic({.voters = bits({kOne, kTwo, kThree})}, seconds(60));
     std::uint64_t present = 0xff;
     Nanos now = kStart;
     int steps = 0;

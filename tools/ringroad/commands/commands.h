@@ -13,6 +13,8 @@ std::vector<Command> help_commands();
 std::vector<Command> cluster_commands();
 std::vector<Command> node_commands();
 std::vector<Command> drain_commands();
+std::vector<Command> may_stop_commands();
+std::vector<Command> token_commands();
 std::vector<Command> port_commands();
 std::vector<Command> link_commands();
 std::vector<Command> app_commands();

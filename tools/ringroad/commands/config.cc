@@ -1,8 +1,12 @@
-// config check, show, diff, apply, rollback: the node's configuration, in its file and in force.
+// The config commands: the node's configuration, in its file and in force.
 // The CLI checks a file first, with the node's own reader, so that errors name the file. The
 // control process finds out what it changes, and changes it.
+#include <sys/stat.h>
+
 #include "dataplane/config/config.h"
+#include "dataplane/config/edit.h"
 #include "dataplane/config/parse_json.h"
+#include "dataplane/config/strict_json.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
@@ -162,9 +166,92 @@ absl::StatusOr<ExitCode> roll_back(Session& session, const Given& given) {
   return tell(session, "config.rollback", params);
 }
 
+// ---- one key ----
+
+absl::StatusOr<ExitCode> get_key(Session& session, const Given& given) {
+  const std::string& key = given.text("KEY");
+  const auto pointer = parse_config_key(key);
+  if (!pointer.ok()) return pointer.status();
+  json document;
+  if (given.has("--config")) {
+    const auto config = read_config(given.text("--config"));
+    if (!config.ok()) return absl::FailedPreconditionError(config.status().message());
+    document = parse_json(print_config(*config));
+  } else {
+    const auto answer = session.ask("config.get");
+    if (!answer.ok()) return answer.status();
+    document = child_of(*answer, "document");
+  }
+  if (!document.contains(*pointer)) {
+    return absl::NotFoundError(
+        cat(printable(key), " is not set, or is no key; next: ringroad config show"));
+  }
+  const json& value = document[*pointer];
+  return session.print(
+      {{"schema_version", 1}, {"key", key}, {"value", value}},
+      (value.is_string() ? printable(value.get<std::string>()) : value.dump(2, ' ', true)) + "\n");
+}
+
+absl::StatusOr<ExitCode> edit_file(Session& session, const std::string& path,
+                                   const std::string& key, const std::optional<json>& value) {
+  const auto text = read_whole_file(path, kDocumentBytesMax);
+  if (!text.ok()) return text.status();
+  const auto document = edit_config(*text, path, key, value);
+  if (!document.ok()) return absl::FailedPreconditionError(document.status().message());
+  const std::string edited = document->dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+  if (const auto config = parse_config(edited, path); !config.ok())
+    return absl::FailedPreconditionError(cat(message_of(config.status()), "\nnothing was changed"));
+  struct stat old{};
+  if (::stat(path.c_str(), &old) != 0) return absl::ErrnoToStatus(errno, path);
+  if (auto status = replace_files({{path, edited, old.st_mode & 0777}}); !status.ok())
+    return status;
+  return session.print({{"schema_version", 1}, {"file", path}},
+                       cat(printable(path), " is changed; its node reads it at the next start\n"));
+}
+
+absl::StatusOr<ExitCode> change_key(Session& session, const Given& given) {
+  const std::string& key = given.text("KEY");
+  if (const auto pointer = parse_config_key(key); !pointer.ok()) return pointer.status();
+  std::optional<json> value;
+  if (given.has("VALUE")) {
+    const std::string& text = given.text("VALUE");
+    ConfigFaults faults("VALUE");
+    value = parse_strict_json(text, faults);
+    if (!faults.empty() && (text.starts_with('[') || text.starts_with('{'))) return faults.status();
+    if (!faults.empty()) value = text;
+  }
+  if (given.has("--config")) return edit_file(session, given.text("--config"), key, value);
+
+  json params = {{"key", key}, {"timeout_seconds", session.timeout()}};
+  if (value) params["value"] = *value;
+  const auto answer =
+      session.ask("config.set", params, session.timeout() + Session::kTimeoutSeconds);
+  if (!answer.ok()) return answer.status();
+  const json& changes = list_of(*answer, "changes");
+  const bool is_shared = flag_of(*answer, "shared"), is_recorded = flag_of(*answer, "recorded");
+  std::string text = changes.empty() ? "this node has that value already\n"
+                                     : changes_table(*answer, session.look());
+  if (is_shared) {
+    text += is_recorded ? "all nodes take this value\n"
+                        : "only this node has it so far; the others take it once consensus has a "
+                          "quorum\n";
+  }
+  if (std::ranges::any_of(changes, [](const json& one) { return text_of(one, "effect") != "now"; }))
+    text +=
+        cat("next: ringroad deploy restart --rolling", is_shared ? ", on each machine\n" : "\n");
+  session.print(*answer, text);
+  return is_shared && !is_recorded ? ExitCode::kUnhealthy : ExitCode::kOk;
+}
+
 }  // namespace
 
 std::vector<Command> config_commands() {
+  const Argument key{"KEY", "a path in the configuration, such as /limits/dead_after_ms"};
+  const Option of_file{"--config", "use this file, and no running node", "FILE", Source::kFile};
+  const std::string sharing =
+      "A setting that all nodes must share changes on all of them, also on those that are down. "
+      "Without a quorum it changes on this node first, and the command exits with 5. In Byzantine "
+      "mode, run it on one more voter than may be faulty. Any other key changes on this node only.";
   const Argument file{"FILE", "a complete configuration (JSON); -: standard input", Source::kFile};
   const Option dry_run{"--dry-run", "show the changes without applying them"};
   return {
@@ -180,6 +267,27 @@ std::vector<Command> config_commands() {
                     {"ringroad config show -j | jq .version", "print the active version number"}},
        .run = showing({.fetch = asking("config.get"), .draw = document_text}),
        .is_view = true},
+      {.path = "config get",
+       .summary = "Prints one value of the configuration.",
+       .arguments = {key},
+       .options = {of_file},
+       .examples = {{"ringroad config get /limits/message_bytes_max", "also if it is the default"}},
+       .run = get_key},
+      {.path = "config set",
+       .summary = "Changes one key, on this node or in the whole cluster.",
+       .details = sharing,
+       .arguments = {key, {"VALUE", "JSON, or a plain string"}},
+       .options = {of_file},
+       .examples = {{"ringroad config set /control/log/level debug", "on this node"},
+                    {"ringroad config set /limits/message_bytes_max 262144", "on all nodes"}},
+       .run = change_key},
+      {.path = "config unset",
+       .summary = "Gives one key its default again.",
+       .details = sharing,
+       .arguments = {key},
+       .options = {of_file},
+       .examples = {{"ringroad config unset /control/log/level", "log as by default"}},
+       .run = change_key},
       {.path = "config diff",
        .summary = "Shows what applying a file would change, and which changes need a restart.",
        .arguments = {file},

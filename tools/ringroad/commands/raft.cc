@@ -3,12 +3,14 @@
 #include <algorithm>
 
 #include "control/core/consensus_trouble.h"
+#include "control/tls/peer_certificates.h"
 #include "control/tls/revocation_lists.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/formats/slots.h"
 #include "tools/ringroad/formats/survival.h"
+#include "tools/ringroad/rpc/attachment.h"
 #include "tools/ringroad/rpc/consensus.h"
 #include "tools/ringroad/terminal/draw.h"
 #include "tools/ringroad/terminal/units.h"
@@ -267,24 +269,29 @@ absl::StatusOr<json> force_change(Session& session, const std::string& method, j
   return ask_consensus(session, method, std::move(params));
 }
 
-absl::StatusOr<json> change_members(Session& session, const Given& given, const char* method) {
-  const json params = {{"node_id", given.node("NODE")}};
+absl::StatusOr<json> change_members(Session& session, const Given& given, const char* method,
+                                    json params = json::object()) {
+  params["node_id"] = given.node("NODE");
   return given.has("--force") ? force_change(session, method, params)
                               : ask_until_safe(session, method, params);
 }
 
-absl::StatusOr<ExitCode> remove_member(Session& session, const Given& given) {
-  auto answer = change_members(session, given, "cluster.remove");
-  if (!answer.ok()) return answer.status();
-  const auto node = given.node("NODE");
-  const std::string removed = session.with_node(change_text(*answer));
-  if (!given.has("--revoke")) {
-    session.print(*answer, removed);
-    session.tell(session.with_node(
-        cat("the machine of node ", node, " keeps its access to the cluster; to revoke its ",
-            "certificates: ringroad cluster remove ", node, " --revoke")));
-    return ExitCode::kOk;
-  }
+// Only control can revoke. It leaves the peers' certificates of an encrypted node beside its
+// socket.
+absl::Status check_control_for_removal(Session& session) {
+  if (!absl::IsUnavailable(session.client().status())) return absl::OkStatus();
+  const auto socket = host_socket(session);
+  if (!socket.ok() || ::access(control::peer_certificates_file(*socket).c_str(), F_OK) != 0)
+    return absl::OkStatus();
+  return absl::UnavailableError(
+      "nothing is changed: this node's control process is away, so the machine would keep its "
+      "access; fix: start that process, or run this on another member");
+}
+
+// Waits until the revocation holds on the running nodes.
+absl::StatusOr<ExitCode> confirm_revocation(Session& session, json answer,
+                                            const std::string& text) {
+  const std::uint64_t node = count_of(answer, "node_id");
   const double timeout = std::clamp(session.timeout(), 0.1, 60.0);
   const auto revoked =
       session.ask("certificate.revoke", {{"node_id", node}, {"timeout_seconds", timeout}},
@@ -292,13 +299,13 @@ absl::StatusOr<ExitCode> remove_member(Session& session, const Given& given) {
   if (!revoked.ok()) {
     return with_text(
         revoked.status(),
-        cat("node ", node, " is removed, but keeps its access: ", message_of(revoked.status())));
+        cat("node ", node, " is removed, but may keep its access: ", message_of(revoked.status())));
   }
   const json& linked = list_of(*revoked, "still_linked");
   const json& roots = list_of(*revoked, "other_roots");
-  answer->update({{"revoked", true}, {"still_linked", linked}, {"other_roots", roots}});
-  session.print(*answer, removed + (roots.empty() ? "its certificates are revoked\n"
-                                                  : "its certificates from one CA are revoked\n"));
+  answer.update({{"revoked", true}, {"still_linked", linked}, {"other_roots", roots}});
+  session.print(answer, text + (roots.empty() ? "its certificates are revoked\n"
+                                              : "its certificates from one CA are revoked\n"));
   if (!roots.empty())
     return control::trusts_other_root(
         "the node that answers",
@@ -307,6 +314,29 @@ absl::StatusOr<ExitCode> remove_member(Session& session, const Given& given) {
   return absl::FailedPreconditionError(cat("these nodes still have a link to node ", node, ": ",
                                            ids_text(linked),
                                            "; fix: start their control processes"));
+}
+
+absl::StatusOr<ExitCode> remove_member(Session& session, const Given& given) {
+  const bool keeps_access = given.has("--keep-access");
+  if (keeps_access && given.has("--revoke"))
+    return absl::InvalidArgumentError("--keep-access and --revoke contradict each other");
+  if (auto status = check_control_for_removal(session); !status.ok()) return status;
+  json params = json::object();
+  if (keeps_access) params["keep_access"] = true;
+  if (given.has("--issued")) params["issued"] = given.text("--issued");
+  const auto answer = change_members(session, given, "cluster.remove", params);
+  if (!answer.ok()) return answer.status();
+  const std::string text = session.with_node(change_text(*answer));
+  if (flag_of(*answer, "has_authority")) {
+    session.tell(
+        "its machine has the cluster's only authority, and can still issue certificates with it; "
+        "fix: move that key to a member, or see \"Replace the authority\" in machines.md");
+  }
+  // The second request explains why nothing was revoked. A node of 0.5.0 revokes only by that.
+  const bool is_unsaid = !answer->contains("revoked") && !session.is_control_away;
+  if (flag_of(*answer, "revoked") || given.has("--revoke") || (is_unsaid && !keeps_access))
+    return confirm_revocation(session, *answer, text);
+  return session.print(*answer, text);
 }
 
 Run changing(const char* method) {
@@ -376,13 +406,20 @@ std::vector<Command> raft_commands() {
        .details = cat(waits,
                       " The command also waits, showing progress, until the remaining members have "
                       "checked their streams and have all entries. It fails if they cannot recover "
-                      "them. With --force, it reports the risk before proceeding. The machine "
-                      "keeps its access to the cluster's data unless you add --revoke, which also "
-                      "works for a node that was removed earlier."),
+                      "them. With --force, it reports the risk before proceeding. The machine's "
+                      "certificates and its issuing key are revoked, also if it was removed "
+                      "earlier."),
        .arguments = {node},
-       .options = {force, {"--revoke", "also revoke the node's certificates, on all nodes"}},
-       .examples = {{"ringroad cluster remove 4", "the cluster continues without node 4"},
-                    {"ringroad cluster remove 4 --revoke", "and its machine loses all access"},
+       .options = {force,
+                   {"--keep-access", "leave its certificate valid, to add the machine again"},
+                   {"--issued",
+                    "for the certificates that it has issued to people and clients",
+                    "CHOICE",
+                    Source::kNothing,
+                    {"keep", "revoke"}},
+                   {"--revoke", "fail unless a certificate was revoked"}},
+       .examples = {{"ringroad cluster remove 4", "the machine of node 4 loses all access"},
+                    {"ringroad cluster remove 4 --keep-access", "before it gets a new disk"},
                     {"ringroad cluster remove 4 --timeout 30", "on a busy cluster"}},
        .run = remove_member},
       {.path = "cluster transfer-leader",

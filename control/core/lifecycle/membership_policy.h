@@ -1,6 +1,6 @@
-// Chooses the next change of Raft's members, where membership is automatic. A new node becomes a
-// learner. A learner that has caught up becomes a voter. A member that is missing for too long is
-// removed.
+// Chooses the next change of Raft's members. Learners that have caught up become voters, so that
+// their number is odd, up to kVotersMax. Where membership is automatic, a new node becomes a
+// learner, and a member that is missing for too long is removed.
 //
 // Invariants: one change at a time, and none before the last one is seen in the configuration. A
 // change is decided only if a majority of the voters lives, and still does after it.
@@ -26,7 +26,17 @@ struct MembershipFacts {
   std::uint64_t seen = 0;                  // nodes that gossip knows to live
   std::uint64_t caught_up = 0;             // learners that lack few entries or none
   std::uint64_t candidates = 0;            // living nodes that run consensus, members or not
+  std::uint64_t may_vote = 0;  // members that leave the choice of their role to the policy
+  std::uint64_t leaving = 0;   // members that are about to be removed
+  bool is_automatic = false;
+  Nanos missing_max = seconds(1'800);  // then a member is removed, if membership is automatic
 };
+
+// More would make consensus slower.
+inline constexpr int kVotersMax = 7;
+
+// How many of the living learners should become voters.
+int voters_missing(const MembershipFacts& facts);
 
 struct MembershipStep {
   enum class Kind : std::uint8_t { kNone, kAddLearner, kPromote, kRemove };
@@ -38,13 +48,9 @@ struct MembershipStep {
 
 class MembershipPolicy {
  public:
-  struct Options {
-    Nanos missing_max = seconds(1'800);  // then a member is removed
-    Nanos patience = seconds(30);        // for a change to be seen, until it is decided anew
-  };
-  explicit MembershipPolicy(Options options) : options_(options) {}
+  // For a change to be seen, until it is decided anew.
+  static constexpr Nanos kPatience = seconds(5);
 
-  void set_missing_max(Nanos missing_max) { options_.missing_max = missing_max; }
   // Often, while this node leads. A step that is returned is expected to be carried out.
   MembershipStep look(const MembershipFacts& facts, Nanos now);
   // It no longer leads: what it knows of missing members is forgotten.
@@ -54,7 +60,6 @@ class MembershipPolicy {
   MembershipStep choose(const MembershipFacts& facts, std::uint64_t nodes, Nanos now) const;
   void note_missing(const MembershipFacts& facts, Nanos now);
 
-  Options options_;
   std::array<Nanos, kNodesMax + 1> missing_since_{};  // kNever: it is not missing
   std::uint64_t missing_ = 0;                         // who has a time there
   // The configuration in which the last step was taken, while that is still in force.
