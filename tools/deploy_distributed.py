@@ -25,7 +25,7 @@ from local_cluster.deploying import deploy
 from local_cluster.deployment import COMPLETE, JOIN_KEY, Deployment
 from local_cluster.place import BUILD, IS_INSTALLED, IS_ON_PATH, MAIN, RESERVE, ROOT, DEPLOY as ME
 from local_cluster.sockets import metrics_address_of
-from local_cluster.waiting import Failed
+from local_cluster.waiting import Failed, holding_signals
 
 Json = dict[str, typing.Any]
 COLUMNS = "{:<7}{:<11}{:<9}{:<9}{:<9}{:<9}{:<9}{}"
@@ -150,13 +150,15 @@ def run_change(deployment: Deployment, command: str, words: list[str], is_forced
         if deployment.is_single or nodes != set(deployment.nodes):
             rolling.check_changes(deployment, sorted(nodes))
         if deployment.is_single:
-            rolling.check_files(deployment, is_forced=True)
-    if command != "start":
-        ending.end(deployment, names[::-1])
+            rolling.check_files(deployment)
     if command == "stop":
+        ending.end(deployment, names[::-1])
         return 0
     deployment.check_programs()
-    for name in names:
+    if command == "restart":
+        with rolling.stopped(deployment, names):
+            pass
+    for name in names if command == "start" else ():
         process = deployment.process(name)
         if process and process.state():
             say(f"{name}   is running already (process {process.pid})")
@@ -191,8 +193,9 @@ def run_lie(deployment: Deployment, words: list[str]) -> int:
     if len(liars) > (len(voters) - 1) // 3:
         warn(f"{len(liars)} of {len(voters)} voters will lie, more than the cluster survives: it "
              "may stand still, or its nodes may disagree for good")
-    ending.end(deployment, [name])
-    starting.start(deployment, name, programs.LIAR)
+    with holding_signals():
+        ending.end(deployment, [name], is_restart=True)
+        starting.start(deployment, name, programs.LIAR)
     if not deployment.dry_run:
         say(f"node {node} lies now\nlook at  ringroad audit evidence    (once something is "
             f"written)\nstop it  {ME} restart {node}{deployment.option}")
@@ -384,10 +387,7 @@ def main() -> int:
         if words:
             raise wrong_usage(f'restart --rolling takes all nodes, and no "{words[0]}"')
         deployment.open_locked()
-        if deployment.is_single and not options.keys() & {"--force", "--dry-run"}:
-            single_node.restart_safely(deployment)
-        else:
-            rolling.restart_all(deployment, "--force" in options)
+        rolling.restart_all(deployment, "--force" in options)
         return 0
     if command in ("start", "stop", "restart"):
         return run_change(deployment, command, words, "--force" in options)

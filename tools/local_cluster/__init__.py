@@ -3,6 +3,7 @@
 deployment.py        a cluster that outlives the program which started it
 joining.py           init and join: one node of a cluster of several machines
 installing.py        where that node's files go; units.py and supervisor.py keep it running
+rolling.py           restarts nodes of either kind
 service_files.py     root's access to the directories of that node's user
 deploying_hosts.py   runs init and join on other machines, by ssh; host_node.py is its other end
 temporary_cluster.py a cluster that ends with that program

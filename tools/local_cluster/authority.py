@@ -12,7 +12,7 @@ import tempfile
 from local_cluster import members, places, service_files
 from local_cluster.console import say
 from local_cluster.deployment import Deployment
-from local_cluster.waiting import Failed, TimedOut, until
+from local_cluster.waiting import Failed
 
 
 def _certificates(path: str) -> list[bytes]:
@@ -43,23 +43,6 @@ def expect_key(deployment: Deployment) -> None:
     if not has_key(deployment):
         with service_files.staged(f"{deployment.authority_folder}/pending") as path:
             pathlib.Path(path).touch()
-
-
-def await_issuers(deployment: Deployment, besides: int = 0) -> None:
-    """Gives new voters time to get their keys. cluster status reports it if nobody has one."""
-    if not do_voters_issue(deployment):
-        return
-    voters = set(members.call(deployment, "raft.status")["voters"]) - {besides}
-
-    def are_ready() -> bool:
-        found = members.call(deployment, "cluster.members")["members"]
-        states = {one["node_id"]: one["can_issue"] for one in found}
-        running = members.running_nodes(deployment)
-        is_hopeless = all(states.get(node) is False for node in running)
-        return is_hopeless or all(states.get(node) for node in voters & running)
-
-    with contextlib.suppress(TimedOut):
-        until(are_ready, deployment.patience, "issuing keys")
 
 
 def may_be_last(deployment: Deployment) -> bool:

@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import typing
 
 from local_cluster import cards, installing, machine, sockets, traces, units
@@ -20,8 +21,9 @@ from local_cluster.process import HALTED, TRACED, Process
 from local_cluster.process import end_all as end_processes
 
 
-def end(deployment: Deployment, names: typing.Sequence[str]) -> None:
-    """Signals all of these processes, then waits for each."""
+def end(deployment: Deployment, names: typing.Sequence[str], is_restart: bool = False) -> None:
+    """Signals all of these processes, then waits for each. Through a restart, the cluster keeps
+    the names, calls and jobs of the node's agents."""
     if deployment.manager == units.SUPERVISOR and not deployment.dry_run:
         for name in names:
             deployment.stop_restarts(name)
@@ -36,11 +38,17 @@ def end(deployment: Deployment, names: typing.Sequence[str]) -> None:
         elif state == TRACED:
             say(f"{name}   is halted by a debugger: ends when that lets it go, or is killed in "
                 f"{deployment.patience} s")
+        # A dataplane of release 0.5.0 would die of SIGUSR2. It takes SIGTERM for a restart.
+        if is_restart and name.endswith("-dataplane") and processes[name].handles(signal.SIGUSR2):
+            processes[name].ask_to_end(signal.SIGUSR2)
+            continue
         if deployment.systemd:
             deployment.stop_restarts(name)
         processes[name].ask_to_end()
     for name in names:
         _see_ended(deployment, name, processes.get(name), states.get(name, ""))
+        if is_restart and deployment.systemd and name in processes and not deployment.dry_run:
+            deployment.stop_restarts(name)  # an earlier SIGTERM would cut the announcement short
 
 
 def _see_ended(deployment: Deployment, name: str, process: Process | None, state: str) -> None:
@@ -62,14 +70,14 @@ def _see_ended(deployment: Deployment, name: str, process: Process | None, state
         pathlib.Path(deployment.record_of(name)).unlink(missing_ok=True)
 
 
-def end_all(deployment: Deployment) -> None:
-    end(deployment, [name for name in deployment.names() if deployment.process(name)])
+def end_all(deployment: Deployment, is_restart: bool = False) -> None:
+    end(deployment, [name for name in deployment.names() if deployment.process(name)], is_restart)
 
 
-def end_quietly(deployment: Deployment) -> None:
+def end_quietly(deployment: Deployment, is_restart: bool = False) -> None:
     """Also ends a process that an interrupted command has started, but not recorded."""
     with contextlib.redirect_stdout(io.StringIO()):
-        end_all(deployment)
+        end_all(deployment, is_restart)
     _end_traces(deployment)
 
 

@@ -24,7 +24,7 @@ import tempfile
 import typing
 
 from local_cluster import (addresses, authority, consent, ending, given_config, members, node_files,
-                           places, programs, service_files, single_node, starting)
+                           places, programs, rolling, service_files, single_node, starting)
 from local_cluster.command_line import Options, same_command, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
@@ -214,7 +214,7 @@ def invite(deployment: Deployment, options: Options) -> int:
         if authority.do_voters_issue(deployment) or authority.has_key(deployment):
             single_node.become_issuer(deployment, ip)
         if deployment.node not in members.issuers(deployment):
-            authority.await_issuers(deployment)
+            members.await_voters(deployment)
     if not authority.has_key(deployment):
         if voters := sorted(members.issuers(deployment)):
             raise Failed(f"node {deployment.node} cannot issue certificates",
@@ -268,7 +268,6 @@ def _join(deployment: Deployment, token: Token, options: Options, may_start_over
         elif deployment.stage != COMPLETE:
             _become_voter(deployment, token)
         deployment.remember("stage", COMPLETE)
-        authority.await_issuers(deployment)
         starting.start_missing(deployment)
         starting.await_heard(deployment)
     _say_what_next(deployment)
@@ -292,9 +291,9 @@ def _renew_if_refused(deployment: Deployment, token: Token) -> bool:
     # The machines that it knew may all have been replaced.
     known[:] = list(dict.fromkeys([one["address"] for one in cluster["members"]
                                    if one["node_id"] != deployment.node] + known))[:ADDRESSES_MAX]
-    ending.end(deployment, [f"node-{deployment.node}-control"])
-    node_files.replace(deployment.config_of(deployment.node), config)
-    deployment.is_installed = False
+    with rolling.stopped(deployment, [f"node-{deployment.node}-control"]):
+        node_files.replace(deployment.config_of(deployment.node), config)
+        deployment.is_installed = False
     starting.start_missing(deployment)
     members.await_links(deployment, {one["node_id"]: one["address"] for one in cluster["members"]
                                      if one["is_up"] and one["node_id"] != deployment.node})

@@ -6,11 +6,9 @@ from __future__ import annotations
 
 import contextlib
 import os
-import threading
-import time
 import typing
 
-from local_cluster import addresses, membership, programs, sockets, sync
+from local_cluster import addresses, programs, sockets
 from local_cluster.console import count_nodes, say, warn
 from local_cluster.deployment import Deployment
 from local_cluster.node_files import Json
@@ -18,8 +16,6 @@ from local_cluster.waiting import Failed, TimedOut, until
 
 LINK_PORT, DISCOVERY_PORT = 8801, 8899
 FRAME_STEP_BYTES = 16  # a link's search for the path's MTU is not more exact
-PROMOTING, RESTARTING = "ringroad/promoting/", "ringroad/restarting/"
-TURN_SECONDS = 120  # of the lease of a turn. A node that is down for longer loses its turn
 
 
 def call(deployment: Deployment, method: str, **params: typing.Any) -> Json:
@@ -27,7 +23,7 @@ def call(deployment: Deployment, method: str, **params: typing.Any) -> Json:
         return dict(sockets.ask_control(deployment.control_socket_of(deployment.node), method,
                                         deployment.patience, **params))
     except (OSError, ValueError, KeyError) as error:
-        names = deployment.names()[-2:]
+        names = [f"node-{deployment.node}-{kind}" for kind in ("control", "dataplane")]
         name = next((name for name in names if not deployment.runs(name)), names[0])
         raise Failed(f"node {deployment.node} fails at {method}: {error}",
                      log=deployment.log_of(name)) from None
@@ -99,7 +95,7 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
         return Failed(f"{peer} does not answer on UDP port {DISCOVERY_PORT}: the port is blocked",
                       fix)
     if link["state"] != "up":
-        reasons = [one["text"] for one in link["problems"] if "certificate" in one["text"]]
+        reasons = [one["text"] for one in link["problems"] if one["name"] == "link_refused"]
         return Failed(reasons[0]) if reasons else Failed(
             f"{peer} does not answer on UDP port {LINK_PORT}: the port is blocked", fix)
     headers, least_mtu = (48, 1280) if ":" in address else (28, 576)
@@ -112,90 +108,36 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
                   f"raise the network's MTU, or add --mtu {max(carried + headers, least_mtu)}")
 
 
+def _progress(deployment: Deployment) -> object:
+    """It changes while the node catches up."""
+    with contextlib.suppress(Failed):
+        status = call(deployment, "raft.status")
+        return [status["entries_behind"] and status["applied_index"], status["streams"],
+                [one.get("snapshot_received_bytes") for one in status["members"]]]
+    return None
+
+
 def await_in_sync(deployment: Deployment) -> None:
     """Waits for as long as the node makes progress."""
     status: Json = {}
 
-    def reason() -> str:
-        status.update(call(deployment, "raft.status"))
-        is_member = deployment.node in status["voters"] + status["learners"]
-        return sync.reason_of(status, status["commit_index"] + (status["entries_behind"] or 0)) or (
-            "" if is_member else "has not received the log yet")
+    def is_in_sync() -> bool:
+        status.update(call(deployment, "node.status"))
+        return bool(status["in_sync"])
 
-    progress = None
+    def describe() -> str:
+        return f"node {deployment.node} is not in sync: {status['unsynced_reason']}"
+
+    progress: object = ()
     while True:
-        try:
-            until(lambda: not reason(), deployment.patience, "the log",
-                  report=lambda _: say(f"         node {deployment.node} {reason() or 'is ready'}"))
+        with contextlib.suppress(TimedOut):
+            until(is_in_sync, deployment.patience, "sync",
+                  report=lambda _: say(f"         {describe()}"))
             return
-        except TimedOut:
-            if not status["leader_id"] or status["stopped"] or status["wants_room"]:
-                raise Failed(f"node {deployment.node} {reason()}") from None
-            earlier = progress
-            progress = [status[key] for key in ("applied_index", "members", "streams")]
-            if progress == earlier:
-                raise Failed(f"node {deployment.node} gets no entries from the leader",
-                             "if it was removed from the cluster, destroy it, and join with a new "
-                             "token") from None
-
-
-@contextlib.contextmanager
-def turn(deployment: Deployment, keys: str, seconds: int) -> typing.Iterator[bool]:
-    """Lets nodes that do the same thing at once take turns. Gives false if one other node has had
-    the turn for that many seconds, or if the registry takes no writes.
-
-    The oldest key has the turn. It has a lease, so it also goes if this program is killed.
-    """
-    own, lease, first, since = f"{keys}{deployment.node}", "", "", time.monotonic()
-
-    def is_over() -> bool:
-        nonlocal lease, first, since
-        try:
-            if lease:
-                command(deployment, "registry", "lease", "keep", lease)
-            else:
-                lease = str(command(deployment, "registry", "lease", "grant",
-                                    str(TURN_SECONDS))["lease"])
-            found = command(deployment, "registry", "range", keys)["keys"]
-            if all(one["key"] != own or str(one["lease"]) != lease for one in found):
-                command(deployment, "registry", "put", own, "waits", "--lease", lease)
-                found = command(deployment, "registry", "range", keys)["keys"]
-            oldest = min(found, key=lambda one: one["modified_revision"])["key"] if found else ""
-            if oldest != first:
-                first, since = oldest, time.monotonic()
-        except programs.CliFailed as failed:  # another node's restart may cost an election
-            if failed.cli_code == failed.NOT_FOUND:
-                lease = ""
-        limit = seconds if first else deployment.patience
-        return first == own or time.monotonic() > since + limit
-
-    def keep_turn() -> None:
-        while not is_done.wait(TURN_SECONDS / 6):
-            with contextlib.suppress(Failed):  # the node is restarting
-                command(deployment, "registry", "lease", "keep", lease)
-
-    is_done = threading.Event()
-    try:
-        until(is_over, 64 * seconds, "this node's turn", report=lambda _: say(
-            f"         waiting for node {first.removeprefix(keys)}, which has its turn"
-            if first else "         waiting for the registry"))
-        if first == own:
-            threading.Thread(target=keep_turn, daemon=True).start()
-        yield first == own
-    finally:
-        is_done.set()
-        with contextlib.suppress(Failed):  # it has expired
-            if lease:
-                command(deployment, "registry", "lease", "revoke", lease)
-
-
-def promote_as_needed(deployment: Deployment, leaving: int = 0) -> None:
-    command(deployment, "registry", "session", "list")  # a linearizable read: now the list is new
-    status = call(deployment, "raft.status")
-    with contextlib.suppress(TimedOut):  # a node that joins right now may have no link here yet
-        until(lambda: running_nodes(deployment) >= set(status["learners"]), 5, "the learners")
-    membership.promote_as_needed(status, running_nodes(deployment), lambda node: command(
-        deployment, "cluster", "promote", str(node)), leaving)
+        earlier, progress = progress, _progress(deployment)
+        if progress == earlier:
+            raise Failed(describe(), "ringroad cluster status    says more. A node that was "
+                         "removed from its cluster has to be destroyed, and join again")
 
 
 def issuers(deployment: Deployment) -> set[int]:
@@ -219,29 +161,6 @@ def await_voters(deployment: Deployment) -> None:
     with contextlib.suppress(TimedOut):
         until(are_settled, deployment.patience, "the voters",
               report=lambda _: say("         waiting for the voters and their issuing keys"))
-
-
-def revoke_self(deployment: Deployment) -> None:
-    """A failure is only a warning: the node is no member, and its key is about to be deleted."""
-    node = deployment.node
-    say(f"revoke   the certificates of node {node}")
-    timeout = min(deployment.patience / 4, 60)
-    try:
-        answer = sockets.ask_control(deployment.control_socket_of(node), "certificate.revoke",
-                                     3 * timeout + 5, node_id=node, timeout_seconds=timeout)
-        linked = answer["still_linked"]
-    except (OSError, ValueError, KeyError):
-        warn(f"the certificates of node {node} are not revoked, so a copy of this machine's key "
-             "keeps its access: no node with the cluster's authority has confirmed it",
-             f"on a machine that can issue certificates: ringroad cluster remove {node} --revoke")
-        return
-    if roots := answer["other_roots"]:
-        warn(f"the cluster also trusts another CA ({roots[0]}), so a certificate that node {node} "
-             "has from it still works",
-             "finish replacing the CA, so that ca.pem has only the new one on all nodes")
-    if linked:
-        warn(f"these nodes still accept the certificate of node {node}: "
-             + ", ".join(map(str, linked)), "start their control processes")
 
 
 def say_tolerance(cluster: str, status: Json, running: set[int]) -> None:

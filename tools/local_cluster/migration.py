@@ -13,8 +13,8 @@ import shutil
 import subprocess
 import typing
 
-from local_cluster import (ending, installing, node_files, places, programs, service_files,
-                           single_node, starting, units)
+from local_cluster import (installing, node_files, places, programs, rolling, service_files,
+                           single_node, units)
 from local_cluster.command_line import Options
 from local_cluster.console import say
 from local_cluster.deployment import COMPLETE, FOLDERS, Deployment
@@ -165,24 +165,18 @@ def migrate(deployment: Deployment, options: Options) -> int:
     _check_targets(old, new, moves)
     deployment.check_programs(*[programs.GATEWAY] * bool(deployment.gateway()))
 
-    def move() -> None:
+    takes_turn = "--force" not in options and deployment.runs(f"node-{old.node}-dataplane")
+    if takes_turn:
+        rolling.check_files(deployment)
+        rolling.check_changes(deployment, [old.node])
+    with rolling.restarting(deployment, old.node, takes_turn):
         try:
             _move(old, new, moves, config)
-        except (Failed, OSError):
-            if os.path.exists(old.marker):
-                deployment.read()
-                starting.start_missing(deployment)
-            raise
-        deployment.directory, deployment.is_installed = new.directory, False
-        deployment.read()
+        finally:  # whichever node is whole is started
+            if os.path.exists(new.marker):
+                deployment.directory, deployment.is_installed = new.directory, False
+            deployment.read()
         installing.choose_user_manager(deployment)
-
-    if "--force" in options or not deployment.runs(f"node-{old.node}-dataplane"):
-        ending.end_all(deployment)
-        move()
-        starting.start_missing(deployment)
-    else:
-        single_node.restart_safely(deployment, move)
     say(f"moved    node {new.node} has its configuration in {new.config_of(new.node)}, and its "
         f"data in {config['consensus']['directory']}")
     single_node.say_manager(deployment)

@@ -86,9 +86,16 @@ class Process:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, number)
 
-    def ask_to_end(self) -> None:
-        """Sends SIGTERM. A halted process is continued, since it would not handle the signal."""
-        self.signal(signal.SIGTERM)
+    def handles(self, number: int) -> bool:
+        """Whether it catches that signal, or its first thread blocks it."""
+        with contextlib.suppress(OSError), open(f"/proc/{self.pid}/status", "rb") as file:
+            return any(int(line.split()[1], 16) >> (number - 1) & 1 for line in file
+                       if line.startswith((b"SigBlk:", b"SigCgt:")))
+        return False
+
+    def ask_to_end(self, number: int = 0) -> None:
+        """Sends that signal, or SIGTERM. A halted process is continued, so that it handles it."""
+        self.signal(number or signal.SIGTERM)
         if self.state() == HALTED:
             self.signal(signal.SIGCONT)
 

@@ -10,7 +10,7 @@ import sys
 import typing
 
 from local_cluster.place import IS_INSTALLED
-from local_cluster.waiting import Failed
+from local_cluster.waiting import Failed, holds_signals
 
 FABRIC, VHOST_FABRIC, DATAPLANE, CONTROL, LOG_TOOL, CLI, GENERATOR = (
     os.path.basename(path) if IS_INSTALLED else path for path in (
@@ -71,7 +71,7 @@ def check(build: str, with_control: bool, plain: bool, fabric_kind: str, *more: 
 def run(command: list[str], failure: str, mend: str) -> subprocess.CompletedProcess[str]:
     """Runs a program to its end. What it printed is the reason when it fails."""
     done = subprocess.run(command, text=True, stdin=subprocess.DEVNULL, capture_output=True,
-                          check=False)
+                          check=False, start_new_session=holds_signals())
     if done.returncode != 0:
         raise Failed(f"{(done.stdout + done.stderr).strip()}\n{failure}", mend)
     return done
@@ -80,7 +80,7 @@ def run(command: list[str], failure: str, mend: str) -> subprocess.CompletedProc
 def cli(build: str, *words: str, given: str = "") -> dict[str, typing.Any]:
     """The JSON of a command of the CLI, with `given` as its input."""
     done = subprocess.run([f"{build}/{CLI}", *words, "-j"], input=given, text=True,
-                          capture_output=True, check=False)
+                          capture_output=True, check=False, start_new_session=holds_signals())
     if done.returncode not in (0, CliFailed.UNHEALTHY):
         raise CliFailed(done)
     return dict(json.loads(done.stdout))

@@ -1,139 +1,157 @@
-"""Restarts a running cluster node by node, so that it serves its programs meanwhile.
+"""Restarts nodes: check the files, ask `ringroad node may-stop`, stop, start, and wait for sync.
 
-A node hands leadership over and lets its messages end before it stops. The next one has its turn
-when the cluster is well and all other members are in sync.
+The nodes decide whose turn it is, and whether they are in sync.
 """
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import json
 import subprocess
 import typing
 
-from local_cluster import ending, programs, starting, sync
-from local_cluster.console import say, warn
+from local_cluster import ending, members, programs, sockets, starting
 from local_cluster.deployment import Deployment
+from local_cluster.node_files import Json
 from local_cluster.place import DEPLOY
-from local_cluster.starting import ask, has_cli
-from local_cluster.waiting import Failed, TimedOut, check_signals, until
-
-REFUSED = 1  # the CLI's exit code
-
-
-def restart_all(deployment: Deployment, is_forced: bool) -> None:
-    """Fails before it touches a node while another one is not well."""
-    deployment.check_programs()
-    check_files(deployment, is_forced)
-    kinds = ["dataplane"] + ["control"] * deployment.with_control
-    kinds += ["gateway"] * bool(deployment.gateway())
-    for node in _with_leader_last(deployment):
-        check_signals()
-        if not is_forced:
-            await_health(deployment, f"node {node} stays as it is")
-            _await_turn(deployment, node)
-        _drain(deployment, node, is_forced)
-        names = [f"node-{node}-{kind}" for kind in kinds]
-        ending.end(deployment, names[::-1])
-        for name in names:
-            starting.start(deployment, name)
-    await_health(deployment, "all nodes were restarted")
+from local_cluster.programs import CliFailed
+from local_cluster.text_file import read_text
+from local_cluster.waiting import Failed, catch_signals, check_signals, holding_signals, until
 
 
-def check_files(deployment: Deployment, is_forced: bool = False) -> None:
-    """Fails if a node would not start with its file, or would lose its cluster by it."""
+def check_files(deployment: Deployment) -> None:
+    """Fails if a node would not start with its file."""
     for node in deployment.nodes:
-        _check_file(deployment, node)
-    if not is_forced:
-        check_changes(deployment, deployment.nodes)
+        # A gateway's first certificate is made after the restart.
+        has_gateway = deployment.gateway() and deployment.runs(f"node-{node}-gateway")
+        for program in ([programs.DATAPLANE] + [programs.CONTROL] * deployment.with_control
+                        + [programs.GATEWAY] * bool(has_gateway)):
+            programs.run(
+                [*programs.node(deployment.build, program, deployment.config_of(node)), "--check"],
+                f"node {node} would not start with this file; no node was restarted", "")
 
 
-def _check_file(deployment: Deployment, node: int) -> None:
-    path = deployment.config_of(node)
-    # A gateway's first certificate is made after the restart.
-    has_gateway = deployment.gateway() and deployment.runs(f"node-{node}-gateway")
-    for program in ([programs.DATAPLANE] + [programs.CONTROL] * deployment.with_control
-                    + [programs.GATEWAY] * bool(has_gateway)):
-        programs.run([*programs.node(deployment.build, program, path), "--check"],
-                     f"node {node} would not start with this file; no node was restarted", "")
+def known_part(document: Json, known: Json) -> Json:
+    return {key: known_part(value, known[key])
+            if isinstance(value, dict) and isinstance(known[key], dict) else value
+            for key, value in document.items() if key in known}
+
+
+def _text_for(deployment: Deployment, node: int) -> str:
+    """The node's file. A running node of another release does not get the keys that it lacks."""
+    text, control = read_text(deployment.config_of(node)), deployment.control_socket_of(node)
+    with contextlib.suppress(OSError, ValueError, KeyError, AttributeError):
+        releases = programs.cli(deployment.build, "version", "--node", control)
+        if releases["node"] and releases["node"]["version"] != releases["version"]:
+            known = sockets.ask_control(control, "config.get")["document"]
+            return json.dumps(known_part(json.loads(text), known))
+    return text
 
 
 def check_changes(deployment: Deployment, nodes: typing.Iterable[int]) -> None:
-    """Fails if one of these running nodes refuses the changes in its file."""
-    if not has_cli(deployment):
-        return
-    for node in nodes:
-        path = deployment.config_of(node)
+    """Fails if one of these running nodes would lose its cluster by the changes in its file."""
+    for node in nodes if starting.has_cli(deployment) else ():
         done = subprocess.run(
-            [f"{deployment.build}/{programs.CLI}", "config", "diff", path, "--node",
+            [f"{deployment.build}/{programs.CLI}", "config", "diff", "-", "--node",
              deployment.control_socket_of(node)],
-            text=True, stdin=subprocess.DEVNULL, capture_output=True, check=False)
-        # After an upgrade, the running node does not know the new release's keys.
-        if done.returncode == REFUSED and "unknown key" in done.stderr:
-            _check_file(deployment, node)
-        elif done.returncode == REFUSED:  # a node that does not answer may need the restart
+            input=_text_for(deployment, node), text=True, capture_output=True, check=False)
+        if done.returncode == 1:  # a node that does not answer may need the restart
+            path = deployment.config_of(node)
             raise Failed(f"{done.stderr.strip()}\nnode {node} refuses the changes in {path}; "
                          "no node was restarted",
                          "for a deliberate change on all machines, restart each with --force")
 
 
-def _with_leader_last(deployment: Deployment) -> list[int]:
-    """So leadership moves once or twice, and not with every node."""
-    leader = None
-    if has_cli(deployment) and not deployment.dry_run:
-        leader = ask(deployment, deployment.nodes[0], "cluster", "status")[1].get("leader")
-    return sorted(deployment.nodes, key=lambda node: (node == leader, node))
+def _await_permission(deployment: Deployment, node: int, is_leaving: bool) -> None:
+    seconds = 3 * deployment.patience
+    if deployment.is_single:  # the other machines may be waiting too
+        seconds *= max(1, len(members.running_nodes(deployment)) - 1)
+    with subprocess.Popen(
+            [f"{deployment.build}/{programs.CLI}", "node", "may-stop", *["--leave"] * is_leaving,
+             "--timeout", str(min(seconds, 3600)), "-j", "--node",
+             deployment.control_socket_of(node)],
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True) as request:
+        try:
+            until(lambda: request.poll() is not None, 2 * seconds + 60, "an answer to may-stop")
+        finally:
+            request.kill()
+        answer = request.communicate()[0]
+    if request.returncode == CliFailed.UNHEALTHY:
+        raise Failed(f"node {node} may not stop: {json.loads(answer)['reason']}",
+                     "fix that and run this again; --patience waits longer")
+    if request.returncode != 0:
+        raise Failed(f"node {node} does not say whether it may stop", f"{DEPLOY} status"
+                     + deployment.option)
 
 
-def _await_turn(deployment: Deployment, node: int) -> None:
-    if deployment.dry_run or deployment.cluster_size == 1:
-        return
-    if not starting.is_cli_built(deployment):
-        warn("without the CLI, nothing shows whether the other members are in sync")
-        return
-    sync.await_turn(lambda other: ask(deployment, other, "raft", "status"), deployment.nodes,
-                    [node], 3 * deployment.patience)
-
-
-def _drain(deployment: Deployment, node: int, is_forced: bool) -> None:
-    if deployment.dry_run:
-        say(f"would drain node {node}")
-    elif has_cli(deployment) and deployment.cluster_size > 1:
-        code, _ = ask(deployment, node, "node", "drain", str(node), *["--force"] * is_forced)
-        if code == 1 and not is_forced:
-            raise Failed(f"node {node} refuses the drain, and stays as it is",
-                         f"ringroad node drain {node}    says why")
-        if code not in (0, sync.NO_CONSENSUS):
-            warn(f"node {node}: leadership was not handed over; it tries again as it stops")
-
-
-def await_health(deployment: Deployment, otherwise: str) -> None:
-    if deployment.dry_run:
-        return
-    dead = [name for name in deployment.names()
-            if not name.endswith("-gateway") and not deployment.runs(name)
-            and (deployment.with_control or not name.endswith("-control"))]
-    if dead:
-        raise Failed(f"{', '.join(dead)}: not running; {otherwise}",
-                     f"{DEPLOY} status")
-    if not has_cli(deployment):
-        return
-    problems: list[str] = []
-
-    def is_well() -> bool:
-        problems[:] = _problems(deployment)
-        return not problems
-
+@contextlib.contextmanager
+def permitted(deployment: Deployment, node: int, is_leaving: bool = False) -> typing.Iterator[None]:
+    """Runs the block when the node may stop. A failure or a signal gives the node's turn back."""
+    catch_signals()
     try:
-        until(is_well, 3 * deployment.patience, "a healthy cluster", report=lambda waited: say(
-            f"         waiting for the cluster to be well, {waited} s: {problems[0]}"))
-    except TimedOut:
-        raise Failed(f"the cluster is not well: {problems[0]}; {otherwise}",
-                     f"{deployment.build}/{programs.CLI} cluster status") from None
+        _await_permission(deployment, node, is_leaving)
+        check_signals()
+        yield
+    except (Failed, OSError):
+        with holding_signals(), contextlib.suppress(Failed):
+            programs.cli(deployment.build, "node", "may-stop", "--cancel", "--node",
+                         deployment.control_socket_of(node))
+        raise
 
 
-def _problems(deployment: Deployment) -> list[str]:
-    """The first problem that each node reports."""
-    found: list[str] = []
-    for node in deployment.nodes:
-        code, status = ask(deployment, node, "cluster", "status")
-        if code != 0 and not status.get("problems"):
-            found.append(f"node {node} does not say that all is well")
-        elif code != 0 and (reason := sync.obstacle(status)):
-            found.append(reason)
-    return found
+@contextlib.contextmanager
+def stopped(deployment: Deployment, names: typing.Sequence[str] = ()) -> typing.Iterator[None]:
+    """Stops these processes, or all, for the time of the block. They are started again in this
+    order, also after a failure. A signal takes effect only then."""
+    with holding_signals():
+        try:
+            ending.end(deployment, names[::-1] or deployment.names(), is_restart=True)
+            yield
+        finally:
+            starting.start_missing(deployment, names)
+    check_signals("interrupted, after the processes were started again")
+
+
+def _await_sync(deployment: Deployment, node: int) -> None:
+    def is_whole() -> bool:
+        status = starting.ask(deployment, node, "raft", "status")[1]
+        return bool(status.get("leader_id") and status["streams_whole"])
+
+    if starting.has_cli(deployment):
+        members.await_in_sync(dataclasses.replace(deployment, node=node))
+    elif starting.is_cli_built(deployment) and node <= starting.VOTERS_MAX:
+        until(is_whole, 3 * deployment.patience, f"node {node} to catch up")
+
+
+@contextlib.contextmanager
+def restarting(deployment: Deployment, node: int, takes_turn: bool) -> typing.Iterator[None]:
+    """Stops the node for the time of the block. In its turn, the cluster goes on serving."""
+    takes_turn = takes_turn and not deployment.dry_run
+    names = [name for name in reversed(deployment.names()) if not name.endswith("-gateway")
+             and (deployment.with_control or not name.endswith("-control"))]
+    if takes_turn and (dead := [name for name in names if not deployment.runs(name)]):
+        raise Failed(f"{', '.join(dead)}: not running; node {node} stays as it is",
+                     f"{DEPLOY} start all{deployment.option}")
+    own = [] if deployment.is_single else [one for one in names if starting.node_of(one) == node]
+    asks = takes_turn and starting.has_cli(deployment)
+    with permitted(deployment, node) if asks else contextlib.nullcontext():
+        with stopped(deployment, own):
+            yield
+        if takes_turn:
+            _await_sync(deployment, node)
+
+
+def restart_all(deployment: Deployment, is_forced: bool) -> None:
+    """The leader goes last, so that leadership moves once or twice, and not with every node."""
+    deployment.check_programs()
+    check_files(deployment)
+    if not is_forced:
+        check_changes(deployment, deployment.nodes)
+    leader = None
+    if starting.has_cli(deployment) and deployment.cluster_size > 1:
+        leader = starting.ask(deployment, 1, "cluster", "status")[1].get("leader")
+    for node in sorted(deployment.nodes, key=lambda node: node == leader):
+        with restarting(deployment, node, takes_turn=not is_forced):
+            pass
+    if not deployment.dry_run:
+        starting.await_heard(deployment)

@@ -3,7 +3,6 @@
 It finds its peers by asking their addresses, and remembers them. So no other node's configuration
 changes when it comes, moves or leaves.
 """
-import contextlib
 import copy
 import json
 import os
@@ -21,11 +20,10 @@ from local_cluster.deployment import CARD_PAGES, FOLDERS, NEW, Deployment
 from local_cluster.node_files import Json
 from local_cluster.place import BUILD, DEPLOY, RESERVE
 from local_cluster.text_file import read_text
-from local_cluster.waiting import Failed, catch_signals, check_signals, ignore_signals
+from local_cluster.waiting import Failed, catch_signals, holding_signals
 
 MTU = 1500
 FIRST_MEMBERS = (1,)
-RESTART_SECONDS = 600  # that one node may keep the others waiting
 FORGET_SECONDS = 10  # of nodes that are no members: they have left, or failed to join
 
 
@@ -288,9 +286,8 @@ def become_issuer(deployment: Deployment, ip: str) -> None:
         authority.expect_key(deployment)
         set_issuer(deployment, config, is_elsewhere)
         say(f"listen   at {config['control']['remote']['listen']}, for new machines")
-        _write_config(deployment, config)
-        ending.end(deployment, [f"node-{deployment.node}-control"])
-        starting.start_missing(deployment)
+        with rolling.stopped(deployment, [f"node-{deployment.node}-control"]):
+            _write_config(deployment, config)
     elif deployment.is_system:  # root may have copied the key
         installing.prepare(deployment)
 
@@ -321,12 +318,11 @@ def reconfigure(deployment: Deployment, options: Options) -> int:
     _set_options(deployment, config, options)
     _check_config(deployment, config)
     if "--address" not in options:  # the file names one that the machine may have lost
-        rolling.check_files(deployment, "--force" in options)
-    needs_turn = "--rolling" in options and "--force" not in options
-    with _turn_to_stop(deployment) if needs_turn else contextlib.nullcontext():
-        ending.end_all(deployment)
+        rolling.check_files(deployment)
+        rolling.check_changes(deployment, [] if "--force" in options else [deployment.node])
+    with rolling.restarting(deployment, deployment.node,
+                            takes_turn="--rolling" in options and "--force" not in options):
         _write_config(deployment, config)
-        starting.start_missing(deployment)
     starting.await_heard(deployment)
     return 0
 
@@ -338,7 +334,6 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     if before["ports"][0]["kind"] != "udp":
         raise Failed(f"node {deployment.node} is on a card already")
     card = cards.choose(deployment.build, options)
-    rolling.await_health(deployment, "the node stays on its socket")
     peers = {node: link["address"] for node, link in members.links_of(deployment).items()}
     _set_port(config, card, mtu_of(card, options, before["ports"][0].get("mtu", MTU)),
               list(peers.values()))
@@ -347,83 +342,24 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     if config["security"]["tls"].get("issuer"):
         set_issuer(deployment, config)
     _check_config(deployment, config)
-    _drain(deployment)
-    catch_signals()
-    try:
-        ending.end_all(deployment)
-        _take_card(deployment, card)
-        _write_config(deployment, config)
-        starting.start_missing(deployment)
-        members.await_links(deployment, peers)
-    except (Failed, OSError) as reason:
-        ignore_signals()
-        report(reason if isinstance(reason, Failed) else Failed(str(reason)))
-        ending.end_quietly(deployment)
-        _write_config(deployment, before)
-        ending.give_machine_back(deployment)
-        deployment.remember("pages_before", "")
-        deployment.remember("made_mount", False)
-        deployment.is_installed = False
-        starting.start_missing(deployment)
-        raise Failed(f"node {deployment.node} is back on its socket") from None
-    members.await_in_sync(deployment)
+    with rolling.restarting(deployment, deployment.node, takes_turn=True):
+        try:
+            _take_card(deployment, card)
+            _write_config(deployment, config)
+            starting.start_missing(deployment)
+            members.await_links(deployment, peers)
+        except (Failed, OSError) as reason:
+            report(reason if isinstance(reason, Failed) else Failed(str(reason)))
+            ending.end_quietly(deployment, is_restart=True)
+            _write_config(deployment, before)
+            ending.give_machine_back(deployment)
+            deployment.remember("pages_before", "")
+            deployment.remember("made_mount", False)
+            deployment.is_installed = False
+            raise Failed(f"node {deployment.node} is back on its socket") from None
     say(f"node     {deployment.node} is on card {deployment.card}, at {card.ip}")
     members.say_state(deployment)
     return 0
-
-
-def _undo_drain(deployment: Deployment, status_before: Json) -> None:
-    """A node that the operator had drained stays drained."""
-    if not status_before["drained"]:
-        with contextlib.suppress(Failed):
-            members.command(deployment, "node", "undrain", str(deployment.node))
-
-
-def _drain(deployment: Deployment) -> None:
-    status = members.call(deployment, "raft.status")
-    try:
-        if len(status["voters"]) > 1:
-            members.command(deployment, "node", "drain", str(deployment.node))
-    except (Failed, OSError):  # it may be interrupted, and the node has to stay up
-        _undo_drain(deployment, status)
-        raise
-
-
-@contextlib.contextmanager
-def _turn_to_stop(deployment: Deployment) -> typing.Iterator[None]:
-    """The block stops the node and starts it, while all other nodes stay up."""
-    if not all(map(deployment.runs, deployment.names()[-2:])):
-        raise Failed("the node does not run", f"{DEPLOY} start{deployment.option}")
-    catch_signals()
-    with members.turn(deployment, members.RESTARTING, RESTART_SECONDS) as has_turn:
-        rolling.await_health(deployment, "the node stays as it is")
-        if not has_turn:  # restarts are also the fix for settings that stall all writes
-            warn("the node got no turn, and restarts without one: do not restart another one now")
-        check_signals()
-        _drain(deployment)
-        try:
-            yield
-        except (Failed, OSError):
-            if not ignore_signals():
-                raise
-            warn(f"interrupted: node {deployment.node} is started again first")
-            ending.end_quietly(deployment)
-            starting.start_missing(deployment)
-            members.await_in_sync(deployment)  # before the next node gets its turn
-            raise Failed(f"interrupted; node {deployment.node} runs", code=130) from None
-        members.await_in_sync(deployment)
-        rolling.await_health(deployment, "the node was restarted")
-
-
-def restart_safely(deployment: Deployment,
-                   meanwhile: typing.Callable[[], None] = lambda: None) -> None:
-    """One node's turn in a rolling restart."""
-    deployment.check_programs()
-    rolling.check_files(deployment)
-    with _turn_to_stop(deployment):
-        ending.end_all(deployment)
-        meanwhile()
-        starting.start_missing(deployment)
 
 
 def leave(deployment: Deployment, is_forced: bool) -> int:
@@ -436,35 +372,44 @@ def leave(deployment: Deployment, is_forced: bool) -> int:
                      f"save it with ringroad cluster backup FILE, then {DEPLOY} destroy --force"
                      + deployment.option)
     if was_member := status["leader_id"] or node in status["voters"] + status["learners"]:
-        status = _remove_member(deployment, status)
-    elif not is_forced:
-        last_copy.check(deployment)
-    keeps_key = authority.may_be_last(deployment)
-    members.revoke_self(deployment)
-    ending.end_all(deployment)
-    if keeps_key:
-        authority.keep(deployment)
-    ending.remove(deployment)
+        status, keeps_key = _remove_member(deployment)
+    else:
+        if not is_forced:
+            last_copy.check(deployment)
+        keeps_key = authority.may_be_last(deployment)
+        try:
+            _ask_removal(deployment)
+        except Failed:
+            warn(f"node {node} is no member, but its certificate may still give access",
+                 f"on a member: ringroad cluster remove {node}")
+    with holding_signals():
+        ending.end_all(deployment)
+        if keeps_key:
+            authority.keep(deployment)
+        ending.remove(deployment)
     say(f"left     node {node} is no member any more, and its files are removed")
     if was_member:
         members.say_tolerance(deployment.cluster, status, running)
     return 0
 
 
-def _remove_member(deployment: Deployment, status: Json) -> Json:
+def _remove_member(deployment: Deployment) -> tuple[Json, bool]:
+    """Returns the new members, and whether they may need this node's issuing key."""
     node = deployment.node
-    if deployment.byzantine:
-        return consent.await_own_removal(
-            deployment, lambda: members.command(deployment, "cluster", "remove", str(node)))
     try:
-        if node in status["voters"]:
-            members.promote_as_needed(deployment, leaving=node)
-            authority.await_issuers(deployment, besides=node)
-            members.command(deployment, "node", "drain", str(node))
-        say(f"remove   node {node}, once the others have all of its entries")
-        return members.command(deployment, "cluster", "remove", str(node))
+        with rolling.permitted(deployment, node, is_leaving=True):
+            keeps_key = authority.may_be_last(deployment)  # the removal ends the links
+            say(f"remove   node {node}, and revoke its certificates")
+            if deployment.byzantine:
+                return consent.await_own_removal(deployment,
+                                                 lambda: _ask_removal(deployment)), keeps_key
+            return _ask_removal(deployment), keeps_key
     except Failed as failed:
-        _undo_drain(deployment, status)
-        raise Failed(f"{failed}\nnode {node} runs on, with its data",
-                     f"start the nodes that are down, and run this again. If ringroad raft status "
-                     f"on another node no longer lists it: {DEPLOY} destroy") from None
+        failed.notes.append(f"node {node} runs on, with its data. If ringroad raft status on "
+                            f"another node no longer lists it: {DEPLOY} destroy")
+        raise
+
+
+def _ask_removal(deployment: Deployment) -> Json:
+    node = str(deployment.node)
+    return members.command(deployment, "cluster", "remove", node, "--issued", "keep")

@@ -18,10 +18,10 @@ import typing
 from local_cluster import addresses, installing, machine, node_files, programs, sockets
 from local_cluster.console import say, warn
 from local_cluster.deployment import Deployment
-from local_cluster.membership import VOTERS_MAX
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed, TimedOut, until
 
+VOTERS_MAX = 7  # more would make consensus slower
 SMALL = 8  # nodes; more of them get less memory each
 BUFFERS, RING_SLOTS = 4095, 256  # of such a node
 HEARD_SECONDS = 6  # control processes exchange their states once a second
@@ -272,9 +272,10 @@ def _start_gateway(deployment: Deployment, name: str) -> None:
     say(f"{name}   ready   {settings['listen']}")
 
 
-def start_missing(deployment: Deployment) -> None:
-    for name in reversed(deployment.names()):
-        if not deployment.runs(name):
+def start_missing(deployment: Deployment, names: typing.Sequence[str] = ()) -> None:
+    """Of these processes, or of all."""
+    for name in names or deployment.names()[::-1]:
+        if deployment.dry_run or not deployment.runs(name):
             start(deployment, name)
 
 

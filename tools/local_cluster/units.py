@@ -23,7 +23,7 @@ from local_cluster import places
 from local_cluster.console import warn
 from local_cluster.node_files import Json
 from local_cluster.place import DEPLOY, ON_HOST
-from local_cluster.waiting import Failed
+from local_cluster.waiting import Failed, holds_signals
 
 # What restarts a node's processes. OLD_UNITS run as root, until migration.py replaces them.
 SYSTEM, USER, SUPERVISOR, OLD_UNITS = "system", "user", "supervisor", "old-units"
@@ -62,7 +62,8 @@ def _run(*command: str) -> subprocess.CompletedProcess[str]:
     environment = {"XDG_RUNTIME_DIR": f"/run/user/{os.getuid()}", **os.environ}
     try:
         return subprocess.run(command, capture_output=True, text=True, check=False,
-                              stdin=subprocess.DEVNULL, env=environment)
+                              stdin=subprocess.DEVNULL, env=environment,
+                              start_new_session=holds_signals())
     except FileNotFoundError:
         return subprocess.CompletedProcess(command, 127, "", f"{command[0]} is missing")
 

@@ -5,6 +5,7 @@ wait fail. A signal handler that raises would not do: Python drops exceptions in
 """
 from __future__ import annotations
 
+import contextlib
 import signal
 import time
 import typing
@@ -13,6 +14,7 @@ T = typing.TypeVar("T")
 
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 _caught: list[int] = []
+_holds: list[None] = []
 
 
 class Failed(Exception):
@@ -36,9 +38,25 @@ def catch_signals() -> None:
             signal.signal(number, lambda number, _: _caught.append(number))
 
 
-def check_signals() -> None:
-    if _caught:
-        raise Failed("interrupted", code=130)
+def check_signals(text: str = "interrupted") -> None:
+    if _caught and not _holds:
+        raise Failed(text, code=130)
+
+
+@contextlib.contextmanager
+def holding_signals() -> typing.Iterator[None]:
+    """For steps that must not end halfway. A signal makes the first check after them fail."""
+    catch_signals()
+    _holds.append(None)
+    try:
+        yield
+    finally:
+        _holds.pop()
+
+
+def holds_signals() -> bool:
+    """Then a child process needs a session of its own, since ctrl-C would reach it too."""
+    return bool(_holds)
 
 
 def ignore_signals() -> bool:

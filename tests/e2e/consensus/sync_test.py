@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""When another node may stop, by /syncz and by the deployment tools, on real nodes."""
+"""When another node may stop, by /syncz and by node may-stop, on real nodes."""
 
 import glob
 import os
@@ -11,7 +11,7 @@ sys.path[:0] = [os.path.join(HERE, "..")]
 import harness  # noqa: E402
 from consensus_test import Cluster  # noqa: E402
 from durability_test import agent, cut_logs  # noqa: E402
-from local_cluster import sockets, sync  # noqa: E402
+from local_cluster import sockets  # noqa: E402
 
 IN_SYNC = "in sync"
 
@@ -30,12 +30,8 @@ class Probed(Cluster):
 
         harness.wait(is_so, 60, f"{path} of node {node} to say {text!r}")
 
-    def expect_unsynced(self, reasons):
-        def ask(node):
-            done = self.ask(node, "raft", "status", "-j", code=None)
-            return done.code, done.json() if done.out else {}
-
-        harness.wait(lambda: sync.unsynced(ask, self.ids) == reasons, 60, str(reasons))
+    def refusal(self, node):
+        return self.json(node, "node", "may-stop", "--timeout", 1, code=5)["reason"]
 
 
 def test_a_member_needs_a_quorum_and_whole_streams_but_not_all_links(scene):
@@ -48,19 +44,18 @@ def test_a_member_needs_a_quorum_and_whole_streams_but_not_all_links(scene):
     me.remove("topic", "filler", timeout=60)
     harness.wait(lambda: len(glob.glob(scene.path("log-*/stream-*"))) == len(topics)
                  and glob.glob(scene.path("log-3/stream-*")), 60, "one copy of each topic")
-    cluster.expect_unsynced({})
+    for node in cluster.ids:
+        cluster.expect(node, IN_SYNC)
     cluster.kill(3)
     cluster.expect(3, "no dataplane")
     cluster.expect(1, "the link to node 3 is down", "/readyz")
     cluster.expect(1, IN_SYNC, "/syncz/voter")
-    cluster.expect_unsynced({3: "does not answer"})
+    assert "node 3" in cluster.refusal(1)
 
     for topic in topics:  # node 3 has the only copy of some
         me.declare("topic", topic, copies=3, timeout=60)
     me.close()
     cluster.expect(1, "its streams are not whole")
-    fetches = "still verifies or fetches its streams"
-    cluster.expect_unsynced({1: fetches, 2: fetches, 3: "does not answer"})
 
     cluster.kill(2)
     cluster.expect(1, "it has no quorum")
@@ -84,8 +79,7 @@ def test_members_without_their_files_say_so_and_still_make_a_backup(scene):
     cluster.expect(3, "its log directory was deleted, moved or replaced")
     harness.wait(lambda: lost_at(1) == ["node 3"], 60, "node 1 to hear of it")
     assert "cluster backup" in cluster.ask(1, "node", "drain", 1, code=1).text()
-    cluster.expect_unsynced({3: sync.FILES_LOST})
-    assert "cluster backup" in sync.obstacle(cluster.json(3, "cluster", "status", code=5))
+    assert "files" in cluster.refusal(3)
     assert "lost files" in cluster.ask(3, "registry", "put", "by", "3", code=1).text()
     cluster.ask(1, "registry", "put", "by", "1")
     assert cluster.ask(3, "registry", "get", "by").out == ["1"]
@@ -131,7 +125,6 @@ def test_a_learner_is_in_sync_but_not_as_a_voter(scene):
     cluster = Probed(scene, count=2, members=1)
     cluster.expect(2, "it has no quorum")
     cluster.expect(2, "it has no quorum", "/readyz")  # although all its links are up
-    cluster.expect_unsynced({})
     cluster.ask(1, "cluster", "add", 2)
     cluster.expect(2, IN_SYNC)
     cluster.expect(2, "it is not a voter", "/syncz/voter")

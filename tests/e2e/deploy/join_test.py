@@ -341,7 +341,7 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
     for drained in (False, True):  # a refused leave undoes only its own drain
         if drained:
             b.run(f"ringroad node drain {node} --force")
-        assert "runs on, with its data" in b.run("ringroad-deploy leave", 1).text()
+        assert "runs on, with its data" in b.run("ringroad-deploy leave --patience 1", 1).text()
         assert b.run("ringroad raft status -j").json()["drained"] == drained
     b.run(f"ringroad node undrain {node}")
     assert "ready" in c.run("ringroad-deploy start; ringroad-deploy logs control").text()

@@ -3,106 +3,97 @@
 No message is lost, comes twice or has an unknown outcome, and no write waits long."""
 
 import os
+import pathlib
+import re
+import signal
 import sys
-from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "session")]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
-from deployment import Deployment  # noqa: E402  pylint: disable=wrong-import-position
+from deployment import Deployment, fake_tree  # noqa: E402  pylint: disable=wrong-import-position
 from session import Session  # noqa: E402  pylint: disable=wrong-import-position
 from steady_load import Load  # noqa: E402  pylint: disable=wrong-import-position
-from local_cluster import rolling, sync  # noqa: E402  pylint: disable=wrong-import-position
-from local_cluster.waiting import Failed  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster import programs, rolling  # noqa: E402  pylint: disable=wrong-import-position
 
 # If a leader ends without handing over, writes wait for an election, which begins after this time.
 ELECTION_MS = 5000
 WAIT_MS_MAX = 4000  # of a write, from its first attempt to the answer
-IN_SYNC = {"leader_id": 1, "commit_index": 5000, "applied_index": 5000, "voters": [1, 2],
-           "learners": [3], "stopped": None, "files_lost": False, "wants_room": False,
-           "behind_seconds": None, "streams_whole": True}
+# It notes the signal that ends it, and ends only once the file `go` exists.
+DATAPLANE = """exec python3 -c '
+import os, signal, sys, threading, time
+folder, signals = os.path.dirname(sys.argv[1]), {{signal.SIGTERM, {}}}
+signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+waiter = threading.Thread(target=lambda: print("got", signal.sigwait(signals).name, flush=True))
+waiter.start()
+print("ready", flush=True)
+waiter.join()
+while not os.path.exists(folder + "/go"): time.sleep(0.01)
+' "$2"
+"""
+# It notes its arguments. may-stop answers as the file `answer` says.
+CLI = """echo "$*" >>{0}/asked
+case $* in *--cancel*) ;; *may-stop*) . {0}/answer ;; esac
+echo {{}}
+"""
 
 
-def roll(third, is_forced=False):
-    """Restarts mock nodes, of which node 3 has the status `third`, and node 4 no consensus.
-    Returns how many were stopped, and the refusal."""
-    def ask(_, node, *words):
-        statuses = {3: third, 4: (sync.NO_CONSENSUS, {})}
-        return statuses.get(node, (0, IN_SYNC)) if words[0] == "raft" else (0, {})
-
-    deployment = mock.MagicMock(nodes=[1, 2, 3, 4], cluster_size=4, patience=0, dry_run=False,
-                                with_control=True)
-    ending = mock.Mock()
-    with mock.patch.multiple(rolling, ask=ask, has_cli=lambda _: True, ending=ending,
-                             starting=mock.Mock(), check_files=mock.Mock()):
-        try:
-            rolling.restart_all(deployment, is_forced)
-        except Failed as failed:
-            return ending.end.call_count, str(failed)
-    return ending.end.call_count, ""
+def stand_ins(scene, signals="signal.SIGUSR2"):
+    checked = '[ "$3" != --check ] || exit 0\n'
+    return Deployment(scene, fake_tree(scene, dataplane=checked + DATAPLANE.format(signals),
+                                       **{programs.CLI: CLI.format(scene.directory)}))
 
 
-def test_no_node_stops_while_another_member_is_not_in_sync(_):
-    assert roll((0, IN_SYNC)) == (4, "")
-    for change, reason in (({"streams_whole": False}, "node 3 still verifies or fetches"),
-                           ({"leader_id": None}, "node 3 has no quorum"),
-                           ({"applied_index": 7}, "node 3 lacks 4993 entries"),
-                           ({"applied_index": 4999, "behind_seconds": 2}, "node 3 lacks 1 "),
-                           ({"stopped": "disk"}, "node 3 has stopped"),
-                           ({"files_lost": True}, "node 3 has lost files"),
-                           ({"wants_room": True}, "node 3 has no space"),
-                           ({"learners": [3, 9]}, "node 9 is a member")):
-        stopped, refusal = roll((0, IN_SYNC | change))
-        assert stopped == 0 and reason in refusal, (change, stopped, refusal)
-    for code in (sync.NO_CONSENSUS, 6, 124):
-        assert "node 3 does not answer" in roll((code, {}))[1]
-    assert roll((6, {}), is_forced=True) == (4, "")
+def test_a_restart_is_announced_to_a_dataplane_that_knows_the_signal(scene):
+    for signals, at_restart in (("signal.SIGUSR2", "SIGUSR2"), ("", "SIGTERM")):
+        with stand_ins(scene, signals) as deployment:
+            deployment.succeed("deploy", "--cluster-size", 1, "--without-control")
+            pathlib.Path(deployment.path("go")).touch()
+            for command in ("restart", "stop"):
+                deployment.succeed(command, 1)
+            said = pathlib.Path(deployment.path("logs/node-1-dataplane.log")).read_text()
+            assert re.findall("got (.*)", said) == [at_restart, "SIGTERM"], said
+            os.remove(deployment.path("go"))
+            deployment.succeed("destroy")
+        os.remove(os.path.join(deployment.build, programs.CONTROL))
 
 
-def test_a_member_that_has_lost_files_does_not_stop_either(_):
-    def ask(node):
-        return 0, IN_SYNC | {"files_lost": node == 3}
+def test_a_refusal_or_a_signal_leaves_the_node_running_and_gives_its_turn_back(scene):
+    asked, answer = pathlib.Path(scene.path("asked")), pathlib.Path(scene.path("answer"))
+    with stand_ins(scene) as deployment:
+        deployment.succeed("deploy", "--cluster-size", 1)
+        log, go = (pathlib.Path(deployment.path(name))
+                   for name in ("logs/node-1-dataplane.log", "go"))
 
-    try:
-        sync.await_turn(ask, [1, 2, 3], [3], 0)
-    except Failed as failed:
-        assert "cluster backup" in str(failed), failed
-    else:
-        raise AssertionError("node 3 may stop")
+        def interrupt(number, is_time, *words):
+            asked.write_text("")
+            go.unlink(missing_ok=True)
+            log.write_text("")
+            restart = deployment.start("restart", *words)
+            harness.wait(is_time, 60, "the moment for the signal", restart)
+            restart.kill(number)
+            go.touch()
+            assert restart.finish() == 130, restart.tail()
+            status = deployment.succeed("status", "--json").json()["nodes"][0]
+            assert [status[kind]["state"] for kind in ("dataplane", "control")] == ["running"] * 2
+            assert ("--cancel" in asked.read_text()) == ("--rolling" in words)
+
+        pid = deployment.pid("node-1-dataplane")
+        answer.write_text("""echo '{"reason": "node 2 lags"}'; exit 5""")
+        refused = deployment.run("restart", "--rolling")
+        assert refused.code == 1 and "node 2 lags" in refused.text(), refused.tail()
+        answer.write_text("exec tail -f /dev/null")
+        interrupt(signal.SIGTERM, lambda: "may-stop" in asked.read_text(), "--rolling")
+        assert deployment.pid("node-1-dataplane") == pid
+        answer.write_text("")
+        for number, target in ((signal.SIGHUP, "--rolling"), (signal.SIGTERM, 1)):
+            interrupt(number, lambda: "got" in log.read_text(), target)
 
 
-def test_only_problems_that_a_restart_does_not_end_stop_it(_):
-    deployment = mock.MagicMock(nodes=[1], patience=0, dry_run=False)
-    differs = {"name": "settings_differ", "text": "/rights differs between the nodes"}
-    waits = {"name": "restart_needed", "text": "node 1: /cpu/io changes only at a restart"}
-    for problems, is_stopped in (([differs, waits], False), ([differs, {"text": "down"}], True),
-                                 ([], True)):
-        with mock.patch.multiple(rolling, has_cli=lambda _: True,
-                                 ask=mock.Mock(return_value=(5, {"problems": problems}))):
-            try:
-                rolling.await_health(deployment, "")
-            except Failed:
-                assert is_stopped, problems
-            else:
-                assert not is_stopped, problems
-
-
-def test_the_one_member_that_is_not_in_sync_may_stop_first(_):
-    assert sync.await_turn(lambda node: (0, IN_SYNC | {"streams_whole": node != 2}), [1, 2, 3],
-                           [1, 2, 3], 0) == 2
-
-
-def test_problems_that_restarts_fix_do_not_hold_them_up(_: harness.Scene) -> None:
-    def obstacle(*names: str, state: str = "up") -> str:
-        return sync.obstacle({"nodes": [{"node_id": 2, "state": state}],
-                              "problems": [{"name": name, "text": name} for name in names]})
-
-    assert obstacle("settings_differ", "restart_needed", "table_nearly_full", "table_full") == ""
-    assert obstacle("settings_differ", "commit_stalled", "leases_still", state="degraded") == ""
-    assert obstacle("commit_stalled", state="degraded") == "commit_stalled"
-    assert obstacle("settings_differ", "state_differs") == "state_differs"
-    assert obstacle("settings_differ", state="unknown") == "node 2 is unknown"
-    assert sync.obstacle({})
+def test_a_node_of_another_release_is_not_asked_about_keys_that_it_lacks(_):
+    known = {"limits": {"old": 1}, "rights": []}
+    document = {"limits": {"old": 2, "new": 3}, "rights": [{"who": "*"}], "section": {}}
+    assert rolling.known_part(document, known) == {"limits": {"old": 2}, "rights": [{"who": "*"}]}
 
 
 def restart_under_load(scene, restart):
