@@ -32,13 +32,17 @@ def _manager(directory: str, node: int) -> str:
 
 
 def begin(directory: str) -> None:
-    config = json.loads(read_text(f"{directory}/node.json"))
+    """The user of root's node can write the configuration, and replace it with a link."""
+    path = f"{directory}/node.json"
+    config = json.loads(read_text(os.readlink(path) if os.path.islink(path) else path))
     number, tls = int(os.readlink(f"{directory}/node")), config["security"]["tls"]
     consensus = config.get("consensus", {})
     node = Deployment(
         directory, f"{directory}/run", BUILD, config.get("cluster", {}).get("name", "ringroad"), 1,
         plain=not tls.get("enabled", True), fabric="none", made_directory=False, node=number,
         byzantine=consensus.get("mode") == "byzantine", manager=_manager(directory, number))
+    if not node.cluster.isprintable():  # it would add lines to the marker
+        raise Failed(f"{path}: /cluster/name is not a name")
     if config["control"]["socket"] != node.control_socket_of(number):
         raise Failed(f"/control/socket: has to be {node.control_socket_of(number)}",
                      "remove that key, and deploy once more with release 0.5.0")
@@ -47,7 +51,7 @@ def begin(directory: str) -> None:
     for kind in units.KINDS:
         if os.path.exists(record := f"{directory}/run/{kind}.process"):
             places.link(node.record_of(f"node-{number}-{kind}"), record)
-    if tls.get("directory") == f"{directory}/tls":
+    if tls.get("directory") == f"{directory}/tls" and not node.is_system:
         os.makedirs(node.tls_folder, mode=0o700, exist_ok=True)
         for path in filter(os.path.isfile, glob.glob(f"{directory}/tls/*")):
             shutil.copy(path, node.tls_folder)
@@ -59,11 +63,11 @@ def begin(directory: str) -> None:
             **config.get("discovery", {})}
         config.setdefault("limits", {}).setdefault("nodes_max", max(16, len(peers) + 1))
     node_files.replace(node.config_of(number), config)
-    data = consensus.get("directory", "")
+    data = (read_text(f"{directory}/system/data").strip() if node.is_system
+            else consensus.get("directory", ""))
     node.write(f"{node.marker}.new")
     with open(f"{node.marker}.new", "a", encoding="utf-8") as marker:
-        marker.write(f"node={number}\n"
-                     f"data={'' if places.is_of_system_user(data) and node.is_system else data}\n")
+        marker.write(f"node={number}\ndata={data}\n")
     os.sync()
     os.replace(marker.name, node.marker)
 

@@ -164,7 +164,7 @@ def test_roots_node_gets_its_keys_and_its_log_from_another_file_system(scene):
     system.write("node/tls/node/node.key", "key").chmod(0o600)
     system.python(f"node.node, node.build = 0, {os.path.abspath(scene.build)!r}; "
                   "single_node._take_id(node, 1); node.data = ''; "
-                  "single_node._make_log(node, [1], '', 1500)")
+                  "single_node._make_log(node, {'first_members': [1]}, '', 1500)")
     key = system.root / "etc/ringroad/tls/node-1/node.key"
     assert key.read_text() == "key" and key.stat().st_mode & 0o777 == 0o600
     assert not os.listdir(system.root / "node/tls")
@@ -231,9 +231,9 @@ def test_a_node_of_an_earlier_deploy_hosts_keeps_its_manager_and_its_data(scene)
     adopt = f"from local_cluster import adoption; adoption.begin('{old}'); node.open(); " \
             "print(node.manager, node.log_folder, node.config_of(1))"
 
-    def check(manager, log, config, user=0, sockets=""):
+    def check(manager, log, config, user=0, sockets="", named=""):
         system.write("etc/ringroad/node-1.json" if sockets else f"{old}/node.json", json.dumps(
-            {"security": {"tls": {}}, "consensus": {"directory": log},
+            {"security": {"tls": {}}, "consensus": {"directory": named or log},
              "control": {"socket": f"{sockets or old / 'run'}/node-1-control.sock"}}))
         system.run("chown", "-R", str(user), old)
         assert system.python(adopt, user, directory=str(old)).split() == [manager, log, config]
@@ -251,7 +251,9 @@ def test_a_node_of_an_earlier_deploy_hosts_keeps_its_manager_and_its_data(scene)
     check("old-units", *own)
     (old / "node.json").unlink()
     (old / "node.json").symlink_to("/etc/ringroad/node-1.json")
-    check("system", "/var/lib/ringroad/node-1", "/etc/ringroad/node-1.json", 0, "/run/ringroad")
+    system.write(f"{old}/system/data")  # root's choice counts, and not that of the node's user
+    check("system", "/var/lib/ringroad/node-1", "/etc/ringroad/node-1.json", 0, "/run/ringroad",
+          named="/etc")
 
 
 if __name__ == "__main__":
