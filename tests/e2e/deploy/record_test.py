@@ -65,11 +65,11 @@ def test_a_shared_setting_reaches_all_nodes_also_later(scene):
         wait(lambda: value(scene, 3, "/rights"), 60, "the rule")
         deployment.succeed("stop", 3)
         deployment.edit(3, lambda config: config.pop("rights"))
-        stopped = scene.run(scene.program(programs.CLI), "config", "get", "/rights/0/call", "-j",
+        stopped = scene.run(scene.program(programs.CLI), "config", "get", "/rights", "-j",
                             "--config", deployment.path("node-3.json"))
-        assert stopped.json()["value"] == [], stopped.tail()
+        assert stopped.json()["value"] == [{"who": "*"}], stopped.tail()
         cli(scene, 1, "config", "unset", "/rights", "--timeout", 60)
-        await_value(scene, (1, 2), "/rights/0/call", [])
+        await_value(scene, (1, 2), "/rights", [{"who": "*"}])
 
 
 def test_one_node_at_a_time_may_stop_and_none_while_another_is_down(scene):
@@ -98,7 +98,8 @@ def test_a_liar_cannot_change_the_record(scene):
     with Deployment(scene, scene.build) as deployment:
         deployment.succeed("deploy", "--byzantine", "--cluster-size", 4)
         deployment.succeed("lie", 2)
-        honest, socket = (1, 3, 4), cli(scene, 2, "node", "show", "-j", code=None).json()["host_socket"]
+        honest = (1, 3, 4)
+        socket = cli(scene, 2, "node", "show", "-j", code=None).json()["host_socket"]
 
         def forge(*words):
             done = scene.run(scene.program("tests/e2e/consensus/record-forger"), socket, *words)
