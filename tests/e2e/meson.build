@@ -48,7 +48,7 @@ foreach file : import('fs').read('long_cases.txt').split('\n')
 endforeach
 test('pod_scripts', find_program('container/pod_scripts_test.py'),
   args: ['--build', meson.project_build_root()],
-  depends: [dataplane_exe, control_exe, ringroad_exe, fabric_exe],
+  depends: [dataplane_exe, control_exe, ringroad_exe, fabric_exe, log_tool_exe, wall_clock],
   suite: 'e2e', protocol: 'tap', timeout: 300)
 foreach name, file : {'image': 'container/image_test.py',
                       'manifests': 'container/manifests_test.py',

@@ -26,6 +26,11 @@ def manifest(name: str) -> dict[str, dict[str, typing.Any]]:
         return {document["kind"]: document for document in yaml.safe_load_all(file)}
 
 
+def containers(pod: dict[str, typing.Any]) -> list[dict[str, typing.Any]]:
+    """Those of the dataplane and of control, from a pod's spec."""
+    return pod.get("initContainers", []) + pod["containers"]
+
+
 class Engine:
     def __init__(self, scene: harness.Scene) -> None:
         if os.geteuid() != 0 or not all(map(shutil.which, ("podman", "crun", "mmdebstrap", "dh"))):

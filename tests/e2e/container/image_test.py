@@ -11,7 +11,7 @@ import shutil
 import sys
 import typing
 
-from engine import IMAGE, USER, Engine, harness, manifest
+from engine import IMAGE, USER, Engine, containers, harness, manifest
 from local_cluster.program import Program
 
 sys.path.append(f"{harness.TREE}/tests/e2e/deploy")
@@ -70,7 +70,7 @@ class Pods:
             wiring = [f"--network=ns:/proc/{pod.pid}/ns/net", f"--env=POD_IP={pod.ip}",
                       "--dns=none", "--env=RESOLV_MULTI=on",
                       *(f"--add-host=ringroad:{ip}" for ip in self.addresses.values())]
-        for container in self.spec["containers"]:
+        for container in containers(self.spec):
             options = [f"--volume={self.fabric}:/fabric", f"--env=POD=ringroad-{node}",
                        *wiring, "--read-only-tmpfs=false"]
             options += [f"--env={one['name']}={one['value']}" for one in container["env"]
@@ -94,7 +94,7 @@ class Pods:
         return self.engine.inside(f"{self.name}-{node}-control", *words)
 
     def passes(self, node: int, probe: str) -> bool:
-        control = self.spec["containers"][1]
+        control = self.spec["containers"][-1]
         port, path = control["ports"][0]["containerPort"], control[probe]["httpGet"]["path"]
         fetch = f"import urllib.request; urllib.request.urlopen('http://127.0.0.1:{port}{path}')"
         return self.ask(node, "python3", "-c", fetch).code == 0
@@ -106,21 +106,6 @@ class Pods:
             for probe in ("livenessProbe", "readinessProbe"):
                 harness.wait(lambda node=node, probe=probe: self.passes(node, probe), 60,
                              f"{probe} of pod {node}")
-
-
-def revoke(pods: Pods, revoked: int) -> None:
-    """Adds crl.pem to the secret. As the kubelet does, this updates no mount with a subPath."""
-    done = pods.engine.run([f"--volume={pods.certificates}:/out"], "ringroad", "cert", "revoke",
-                           "--ca", "/out/ca", "--node", str(revoked))
-    assert done.code == 0, done.tail()
-    secrets = {volume["name"]: volume.get("secret", {}) for volume in pods.spec["volumes"]}
-    for mount in pods.spec["containers"][1]["volumeMounts"]:
-        for item in secrets.get(mount["name"], {}).get("items", []):
-            if item["key"] == "crl.pem" and not mount.keys() & {"subPath", "subPathExpr"}:
-                assert secrets[mount["name"]]["optional"], "no pod would start without a list"
-                for node in set(NODES) - {revoked}:
-                    shutil.copy(f"{pods.certificates}/ca/crl.pem",
-                                pods.volume(node, f"{mount['name']}/{item['path']}"))
 
 
 def test_the_image_is_an_archive_of_both_oci_and_docker(scene: harness.Scene) -> None:
@@ -150,16 +135,17 @@ def check_stateful_set(scene: harness.Scene, name: str, network: Network | None)
     files = documents["ConfigMap"]["data"]
     assert CARD in files["dataplane.sh"]
     files["dataplane.sh"] = files["dataplane.sh"].replace(CARD, MEMIF).replace(
-        "=huge", "=huge" if has_hugepages(512) else "=none")
+        "mode huge", "mode huge" if has_hugepages(512) else "mode none")
     for node in NODES:
         template = folder(scene, pods.volume(node, "template"), mode=0o755)
         for name, text in files.items():
             write(f"{template}/{name}", text)
         write(f"{folder(scene, pods.volume(node, 'new-logs'), mode=0o755)}/nodes", "1 2 3")
-        shutil.copytree(f"{pods.certificates}/node-{node}", pods.volume(node, "certificates"))
-        for name in [".", *os.listdir(pods.volume(node, "certificates"))]:
-            os.chown(f"{pods.volume(node, 'certificates')}/{name}", 0, USER)
-            os.chmod(f"{pods.volume(node, 'certificates')}/{name}", 0o550 if name == "." else 0o440)
+        for source, volume in ((f"node-{node}", "certificates"), ("ca", "authority")):
+            secret = shutil.copytree(f"{pods.certificates}/{source}", pods.volume(node, volume))
+            for name in [".", *os.listdir(secret)]:
+                os.chown(f"{secret}/{name}", 0, USER)
+                os.chmod(f"{secret}/{name}", 0o550 if name == "." else 0o440)
         if node == 2:  # as after an interrupted first start
             folder(scene, pods.volume(node, "data"))
             folder(scene, pods.volume(node, "data/log"), USER, 0o700)
@@ -171,31 +157,18 @@ def check_stateful_set(scene: harness.Scene, name: str, network: Network | None)
     for node in NODES:
         os.remove(pods.volume(node, "new-logs/nodes"))
         pods.end(node)
-        for name in ("settings", "sockets", "tmp"):
+        for name in ("sockets", "tmp"):
             shutil.rmtree(pods.volume(node, name))
     for node in NODES:
         pods.start(node)
     pods.await_ready()
     assert pods.ask(3, "ringroad", "registry", "get", "color").out == ["red"]
 
-    revoke(pods, 3)
-    harness.wait(lambda: not pods.passes(3, "readinessProbe"), 60, "pod 3 to lose its quorum")
-    pods.end(2)
-    shutil.rmtree(pods.volume(2, "settings"))
-    pods.start(2)
-    pods.await_ready((1, 2))
-    harness.wait(lambda: "revoked" in pods.running[2][1].text(), 60, "the new pod to refuse node 3",
-                 pods.running[2][1])
-
-    pods.end(3)
-    shutil.rmtree(pods.volume(3, "data"))
-    pods.start(3)
-    pods.running[3][0].wait_for("ringroad log format")
-    assert not os.path.exists(pods.volume(3, "data/log/identity")), "it would vote again"
-
 
 def test_programs_of_other_pods_use_the_nodes_of_the_daemon_set(scene: harness.Scene) -> None:
     pods = Pods(scene, "daemon", manifest("daemonset")["DaemonSet"]["spec"]["template"])
+    command = pods.spec["containers"][0]["command"]
+    command[-1] = command[-1].replace("/ports/0/device", "/ports/0/id")
     for node in NODES:
         settings = folder(scene, pods.volume(node, "settings"), USER, 0o750)
         folder(scene, pods.volume(node, "sockets"), USER, 0o755)

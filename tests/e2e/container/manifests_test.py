@@ -8,6 +8,8 @@ It needs kube-apiserver, kube-controller-manager and kubectl in PATH. conda-forg
   PATH=/tmp/kubernetes/bin:$PATH tests/e2e/container/manifests_test.py --build build
 """
 import json
+import os
+import pathlib
 import secrets
 import shutil
 import sys
@@ -111,8 +113,13 @@ class StatefulSet:
                 json.dumps({"status": status}))
 
     def update(self, seconds: int) -> Program:
-        return self.scene.start("update", f"{MANIFESTS}/update", "--timeout", seconds,
-                                *self.kubectl[1:])
+        """Without a kubelet there is no kubectl exec, so each node says that it may stop."""
+        wrapper = pathlib.Path(self.scene.path("kubectl"))
+        if not wrapper.exists():
+            wrapper.write_text(f'#!/bin/sh\n[ $3 = exec ] || exec {shutil.which("kubectl")} "$@"\n')
+            wrapper.chmod(0o755)
+        return self.scene.start("update", "env", f"PATH={wrapper.parent}:{os.environ['PATH']}",
+                                f"{MANIFESTS}/update", "--timeout", seconds, *self.kubectl[1:])
 
 
 def test_an_update_replaces_a_pod_only_while_all_others_are_ready(scene: harness.Scene) -> None:

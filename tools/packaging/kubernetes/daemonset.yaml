@@ -31,9 +31,20 @@ spec:
           command:
             - sh
             - -euc
-            - sed "s/@CARD@/$PCIDEVICE_EXAMPLE_COM_RINGROAD/" /etc/ringroad/node.json >/tmp/new.json;
-              mv /tmp/new.json /tmp/node.json;
-              exec ringroad-dataplane --config /tmp/node.json
+            - file=/etc/ringroad/node.json;
+              ringroad config set /ports/0/device "$PCIDEVICE_EXAMPLE_COM_RINGROAD" --config $file;
+              rm -f /tmp/restart; sh -c 'echo $PPID' >/tmp/pid;
+              exec ringroad-dataplane --config $file
+          # The operator creates /tmp/restart to announce that the node will be back. The hook
+          # waits, because the kubelet's SIGTERM would cut the dataplane's stop short.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - test -e /tmp/restart || exit 0; read -r pid </tmp/pid;
+                    kill -USR2 $pid && exec tail --pid=$pid --follow /dev/null
           env: &env
             - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
           # Fails only if control reports a stuck dataplane. So a long start passes, and a control
@@ -43,7 +54,9 @@ spec:
               command:
                 - sh
                 - -c
-                - '! ringroad node show --json --timeout 3 | grep ''"reason": *"has not moved'''
+                - >-
+                  ! ringroad node show --json --timeout 3 | python3 -c 'import json, sys;
+                  it = json.load(sys.stdin)["dataplane"]; exit(it["moves"] or not it["attached"])'
             timeoutSeconds: 10
             terminationGracePeriodSeconds: 5  # a stuck dataplane does not react to SIGTERM
           # Whole CPUs, and requests like the limits: the CPU manager then gives them to it alone.
@@ -54,7 +67,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            - &settings {name: settings, mountPath: /etc/ringroad, readOnly: true}
+            - &settings {name: settings, mountPath: /etc/ringroad}
             - &sockets {name: sockets, mountPath: /run/ringroad}
             - &tmp {name: tmp, mountPath: /tmp}
             - {name: hugepages, mountPath: /dev/hugepages}
@@ -64,8 +77,8 @@ spec:
           command:
             - sh
             - -c
-            - until [ -e /tmp/node.json ]; do sleep 1; done;
-              exec ringroad-control --config /tmp/node.json
+            - until [ -e /tmp/pid ]; do sleep 1; done;
+              exec ringroad-control --config /etc/ringroad/node.json
           env: *env
           ports:
             - {name: metrics, containerPort: 9090}

@@ -2,60 +2,67 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: ringroad
+  name: ringroad-start  # the pods of 0.5.0 need the ConfigMap ringroad until they are replaced
 data:
-  # dataplane.sh replaces the words between @ signs in each pod.
-  node.json: |
-    {
-      "local_node": {"node_id": @NODE@, "bind_address": "@ADDRESS@"},
-      @PEERS@,
-      "ports": [@PORT@],
-      "memory": {"mode": "@MEMORY@"},
-      "limits": {"nodes_max": 3},
-      "security": {"tls": {"directory": "/etc/ringroad/tls"}},
-      "consensus": {"directory": "/var/lib/ringroad/log"},
-      "metrics": {"listen": "@EVERYWHERE@:9090"}
-    }
+  # Each line is a KEY and a VALUE for `ringroad config set`, which each start runs.
+  settings: |
+    /limits/nodes_max 3
+    /security/tls/directory /var/lib/ringroad/tls
+    /security/tls/issuer /var/lib/ringroad/authority
+    /consensus/directory /var/lib/ringroad/log
   dataplane.sh: |
     set -eu
     node=${POD##*-}
-    install -d -m 700 /etc/ringroad/tls
-    install -m 600 /certificates/* /etc/ringroad/tls
-    ln -sf /revocations/crl.pem /etc/ringroad/tls/crl.pem
-    # format writes the identity last, and refuses a log that was in use.
-    if [ ! -e /var/lib/ringroad/log/identity ]; then
-      if ! grep -qsw "$node" /new-logs/nodes; then
-        echo "node $node has no log; fix: if it is no member of a running cluster, list it with:" \
-          "kubectl create configmap ringroad-new-logs --from-literal=nodes=$node"
-      elif [ "$(grep -ow '[123]' /new-logs/nodes | sort -u | wc -l)" = 2 ]; then
-        echo "two empty logs could form a second cluster; fix: list one node in" \
-          "ringroad-new-logs, restart its pod, and add and promote it before the next"
-      else
-        ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
-      fi
+    cd /var/lib/ringroad
+    install -d -m 700 tls authority
+    # The node renews its certificate, so the secret replaces it only when the secret has changed.
+    if ! sha256sum --status --check secret.applied 2>/dev/null; then
+      install -m 600 /certificates/* tls; sync tls/ca.pem tls/node.*
+      sha256sum /certificates/* >secret.applied
     fi
-    # The kubelet probes the pod's address.
-    case ${POD_IP:-} in *:*) everywhere='[::]' ;; *) everywhere=0.0.0.0 ;; esac
+    # Only the control container has the targets, so the authority's key is never on the volume.
+    ln -sf /authority/ca.pem /authority/ca.key authority
+    ln -sf /authority/crl.pem tls/crl.linked.pem
+
+    edit() { ringroad config "$@" --config new.json >/dev/null; }
+    echo '{"local_node": {"node_id": '$node', "bind_address": "127.0.0.1"}}' >new.json
+    [ ! -e node.json ] || cp node.json new.json
+    for key in $(grep -so '^/[^ ]*' settings.applied | tac) /discovery/addresses /cluster_nodes; do
+      grep -q "^$key " /template/settings || edit unset "$key"
+    done
     card=${PCIDEVICE_EXAMPLE_COM_RINGROAD:-}  # see cards.patch
     if [ -n "$card" ]; then
-      address=10.77.0.$node port='{"kind": "nic", "device": "'$card'"}' memory=huge
-      peers="\"cluster_nodes\": [$(seq 3 | grep -vx "$node" |
+      edit set /local_node/bind_address "10.77.0.$node"
+      edit set /memory/mode huge
+      edit set /ports '[{"kind": "nic", "device": "'$card'"}]'
+      edit set /cluster_nodes "[$(seq 3 | grep -vx "$node" |
         sed 's/.*/{"node_id": &, "endpoints": [{"address": "10.77.0.&"}]}/' | paste -sd,)]"
     else
       # A pod's address changes. Once DNS has its own, it also has those of all earlier pods. The
       # node announces itself to them.
-      address=$POD_IP port='{"kind": "udp"}' memory=none
       until all=$(getent ahosts ringroad | cut -d' ' -f1 | sort -u) &&
-        echo "$all" | grep -qFx "$address"; do
-        echo "waiting for $address in the DNS answer for the service ringroad"
-        sleep 1
+        echo "$all" | grep -qFx "$POD_IP"; do
+        echo "waiting for $POD_IP in the DNS answer for the service ringroad"; sleep 1
       done
-      peers="\"discovery\": {\"addresses\": [$(echo "$all" | sed 's/.*/"&"/' | paste -sd,)]}"
+      edit set /local_node/bind_address "$POD_IP"
+      edit set /ports '[{"kind": "udp"}]'
+      edit set /memory/mode none
+      edit set /discovery/addresses "[$(echo "$all" | sed 's/.*/"&"/' | paste -sd,)]"
     fi
-    sed "s/@NODE@/$node/g; s/@ADDRESS@/$address/; s/@PEERS@/$peers/; s|@PORT@|$port|
-      s/@MEMORY@/$memory/; s/@EVERYWHERE@/$everywhere/" /template/node.json >/etc/ringroad/new.json
-    mv /etc/ringroad/new.json /etc/ringroad/node.json
-    exec ringroad-dataplane --config /etc/ringroad/node.json
+    case ${POD_IP:-} in *:*) everywhere='[::]' ;; *) everywhere=0.0.0.0 ;; esac
+    edit set /metrics/listen "\"$everywhere:9090\""  # the kubelet probes the pod's address
+    grep ^/ /template/settings | while read -r key value; do edit set "$key" "$value"; done
+    sync new.json; mv new.json node.json; cp /template/settings settings.applied
+    touch /run/ringroad/configured
+
+    # format and restore write the identity last.
+    if [ -e /new-logs/restore ]; then
+      until [ -e log/identity ]; do echo "waiting for ringroad log restore"; sleep 5; done
+    elif [ ! -e log/identity ]; then
+      grep -qs '1.*2.*3' /new-logs/nodes && kind=--members=1,2,3 || kind=--join
+      ringroad log format --node "$node" $kind log
+    fi
+    exec ringroad-dataplane --config /var/lib/ringroad/node.json
 ---
 apiVersion: v1
 kind: Service
@@ -113,8 +120,11 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: ringroad}
-      containers:
+      # As a sidecar, the dataplane stops only after the pod's programs have ended. Its stop is
+      # plain: an announced restart would only hold the names and jobs of agents that are gone.
+      initContainers:
         - name: dataplane
+          restartPolicy: Always
           image: localhost/ringroad:latest
           imagePullPolicy: IfNotPresent
           command: [sh, /template/dataplane.sh]
@@ -122,8 +132,6 @@ spec:
             - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-          # The pod's programs end first. Otherwise the cluster keeps their locks for two minutes.
-          lifecycle: {preStop: {sleep: {seconds: 5}}}
           # Fails only if control reports a stuck dataplane. So a long start passes, and a control
           # process that is down does not take the dataplane with it.
           livenessProbe:
@@ -131,7 +139,9 @@ spec:
               command:
                 - sh
                 - -c
-                - '! ringroad node show --json --timeout 3 | grep ''"reason": *"has not moved'''
+                - >-
+                  ! ringroad node show --json --timeout 3 | python3 -c 'import json, sys;
+                  it = json.load(sys.stdin)["dataplane"]; exit(it["moves"] or not it["attached"])'
             timeoutSeconds: 10
             terminationGracePeriodSeconds: 5  # a stuck dataplane does not react to SIGTERM
           resources:
@@ -146,19 +156,18 @@ spec:
             - {name: template, mountPath: /template}
             - {name: new-logs, mountPath: /new-logs}
             - {name: certificates, mountPath: /certificates, subPathExpr: $(POD)}
-            - {name: revocations, mountPath: /revocations}
-            - {name: settings, mountPath: /etc/ringroad}
             - {name: sockets, mountPath: /run/ringroad}
             - {name: data, mountPath: /var/lib/ringroad}
             - {name: tmp, mountPath: /tmp}
+      containers:
         - name: control
           image: localhost/ringroad:latest
           imagePullPolicy: IfNotPresent
           command:
             - sh
             - -c
-            - until [ -e /etc/ringroad/node.json ]; do sleep 1; done;
-              exec ringroad-control --config /etc/ringroad/node.json
+            - until [ -e /run/ringroad/configured ]; do sleep 1; done;
+              exec ringroad-control --config /var/lib/ringroad/node.json
           env:
             - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
             - {name: STATE_DIRECTORY, value: /var/lib/ringroad}  # of the audit log
@@ -176,14 +185,13 @@ spec:
             limits: {cpu: 500m, memory: 256Mi}
           securityContext: *least
           volumeMounts:
-            - {name: revocations, mountPath: /revocations}
-            - {name: settings, mountPath: /etc/ringroad}
+            - {name: authority, mountPath: /authority}
             - {name: sockets, mountPath: /run/ringroad}
             - {name: data, mountPath: /var/lib/ringroad}
       volumes:
-        - {name: template, configMap: {name: ringroad}}
-        # The nodes that may create a log. This file must not define the ConfigMap: each apply would
-        # bring it back, and a member that has lost its volume would vote with an empty log.
+        - {name: template, configMap: {name: ringroad-start}}
+        # Lets empty volumes found a cluster. This file must not define the ConfigMap: each apply
+        # would bring it back, and a member that has lost its volume would vote with an empty log.
         - {name: new-logs, configMap: {name: ringroad-new-logs, optional: true}}
         - name: certificates
           secret:
@@ -199,13 +207,15 @@ spec:
               - {key: ca.pem, path: ringroad-3/ca.pem}
               - {key: 3.pem, path: ringroad-3/node.pem}
               - {key: 3.key, path: ringroad-3/node.key}
-        # A volume of its own: the list may be missing, and a subPath mount is never updated.
-        - name: revocations
+        - name: authority
           secret:
             secretName: ringroad
-            optional: true
-            items: [{key: crl.pem, path: crl.pem}]
-        - {name: settings, emptyDir: {medium: Memory}}
+            defaultMode: 0440
+            optional: true  # the key and the list may be missing
+            items:
+              - {key: ca.pem, path: ca.pem}
+              - {key: ca.key, path: ca.key}
+              - {key: crl.pem, path: crl.pem}
         - {name: sockets, emptyDir: {medium: Memory}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
