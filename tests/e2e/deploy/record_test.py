@@ -64,12 +64,13 @@ def test_a_shared_setting_reaches_all_nodes_also_later(scene):
         cli(scene, 1, "config", "set", "/rights", '[{"who": "*", "call": ["a"]}]', "--timeout", 60)
         wait(lambda: value(scene, 3, "/rights"), 60, "the rule")
         deployment.succeed("stop", 3)
-        deployment.edit(3, lambda config: config.pop("rights"))
+        deployment.edit(3, lambda config: config | {"rights": []})
         stopped = scene.run(scene.program(programs.CLI), "config", "get", "/rights", "-j",
                             "--config", deployment.path("node-3.json"))
-        assert stopped.json()["value"] == [{"who": "*"}], stopped.tail()
+        nothing = [{"who": "*", "serve": [], "call": [], "publish": [], "follow": []}]
+        assert stopped.json()["value"] == nothing, stopped.tail()
         cli(scene, 1, "config", "unset", "/rights", "--timeout", 60)
-        await_value(scene, (1, 2), "/rights", [{"who": "*"}])
+        await_value(scene, (1, 2), "/rights", nothing)
 
 
 def test_one_node_at_a_time_may_stop_and_none_while_another_is_down(scene):
@@ -77,7 +78,8 @@ def test_one_node_at_a_time_may_stop_and_none_while_another_is_down(scene):
         deployment.succeed("deploy", "--cluster-size", 3)
 
         def refusal(node):
-            return cli(scene, node, "node", "may-stop", "-j", "--timeout", 1, code=5).json()["reason"]
+            asked = cli(scene, node, "node", "may-stop", "-j", "--timeout", 1, code=5)
+            return asked.json()["reason"]
 
         def is_drained(node):
             return cli(scene, node, "raft", "status", "-j", code=None).json()["drained"]
@@ -106,8 +108,8 @@ def test_a_liar_cannot_change_the_record(scene):
             assert done.code == 0, done.tail()
 
         def keys():
-            found = cli(scene, 1, "registry", "range", "ringroad/cluster/setting", "-j", "--timeout",
-                        60).json()["keys"]
+            found = cli(scene, 1, "registry", "range", "ringroad/cluster/setting", "-j",
+                        "--timeout", 60).json()["keys"]
             return {one["key"].removeprefix("ringroad/cluster/"): one["value"] for one in found}
 
         def vote(node, seconds):

@@ -73,13 +73,14 @@ std::uint64_t submit(RestoringCluster& cluster, NodeId node, const RecordWrite& 
   const std::string value = write.content ? record_text(*write.content) : "";
   const int flags = (write.revision == 0 ? machine::kIfAbsent : machine::kIfRevision) |
                     (write.content ? 0 : machine::kThenDelete);
-  return cluster.ask(node.value,
-                     {.kind = machine::Kind::kCompareAndSwap,
-                      .flags = static_cast<std::uint16_t>(flags),
-                      .key = machine::bytes_of(key),
-                      .value = machine::bytes_of(value),
-                      .revision = machine::Revision{write.revision}},
-                     seconds(1));
+  const auto bytes = machine::encoded({.kind = machine::Kind::kCompareAndSwap,
+                                       .flags = static_cast<std::uint16_t>(flags),
+                                       .key = machine::bytes_of(key),
+                                       .value = machine::bytes_of(value),
+                                       .revision = machine::Revision{write.revision}});
+  const Nanos deadline = cluster.now() + seconds(1);
+  return cluster.submit(node.value, {.bytes = bytes, .deadline = deadline, .is_of_record = true})
+      .value();
 }
 
 }  // namespace ringroad::lifecycle_sim
