@@ -12,8 +12,7 @@ std::string renewal_fix(const CertificateFacts& facts, NodeId node) {
   }
   return absl::StrCat("get a token by ", facts.deploy_program, " invite on ",
                       facts.do_voters_issue ? "a voter" : "the machine that has the authority",
-                      ", then run here: ", facts.deploy_program, " join TOKEN",
-                      facts.deploy_option);
+                      ", then run here: ", facts.deploy_program, " join", facts.deploy_option);
 }
 
 std::string describe_no_issuer(const CertificateFacts& facts) {

@@ -27,6 +27,7 @@ struct CertificateFacts {
   std::string gateway_ends{};  // when the gateway's certificate ends, if that is soon; or empty
   bool has_gateway_ended = false;
   bool do_voters_issue = false;
+  bool has_issuer_setting = false;  // /security/tls/issuer: the cluster renews by itself
   // For a node of init or join: the program that manages it, and what its commands need to find it.
   std::string deploy_program{}, deploy_option{};
   std::vector<std::string> warnings{};  // anything else about trust that needs a person

@@ -120,8 +120,10 @@ class Finder : ProblemFinder {
       return node.link_up;
     };
     auto nodes = table_.nodes();
-    if ((facts.do_voters_issue || !facts.deploy_program.empty()) && local_.attached &&
-        facts.is_believed() && std::ranges::none_of(nodes, may_issue)) {
+    const bool is_renewed =
+        facts.do_voters_issue || facts.has_issuer_setting || !facts.deploy_program.empty();
+    if (is_renewed && local_.attached && facts.is_believed() &&
+        std::ranges::none_of(nodes, may_issue)) {
       add(kNoIssuer, kWarning, kNode, self, kNoNode, describe_no_issuer(facts),
           {at_node("cluster members", self)});
     }

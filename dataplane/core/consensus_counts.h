@@ -76,7 +76,7 @@ struct ConsensusCounts {
   StreamCounts streams;
   // Sets of nodes have bit n - 1 for node n. These have lately sent messages of the other mode.
   std::uint64_t of_other_mode = 0;
-  std::uint64_t members = 0;  // Raft's voters and learners
+  std::uint64_t members = 0;  // voters and learners
 
   // Whether the members have one history and one state, and can commit.
   struct Agreement {

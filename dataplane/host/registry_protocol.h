@@ -14,14 +14,16 @@ namespace ringroad::host {
 inline constexpr std::uint8_t kRegistryVersion = 2;
 
 enum class RegistryVerb : std::uint8_t {
-  kAsk = 0,       // the rest is a request of the replicated state
-  kStatus = 1,    // answered by a ConsensusReport
-  kChange = 2,    // the rest is a MembershipRequest
-  kLog = 3,       // the rest is a LogRequest; answered by a LogPage and its rows
-  kNames = 4,     // answered by NameRows: of programs that this node has seen
-  kEvidence = 5,  // the rest is a node's id in 2 bytes; answered by its EvidenceRow, or by nothing
-  kRights = 6,    // answered by the line "all", or by lines such as "call PATTERN"
-  kCount = 7,     // the rest is a Loss, and how many there were in 8 bytes
+  kAsk = 0,     // the rest is a request of the replicated state
+  kStatus = 1,  // answered by a ConsensusReport
+  kChange = 2,  // the rest is a MembershipRequest
+  kLog = 3,     // the rest is a LogRequest; answered by a LogPage and its rows
+  kNames = 4,   // answered by NameRows: of programs that this node has seen
+  // The rest is a node's id in 2 bytes; answered by its EvidenceRow, or by nothing. Without an id,
+  // the answer is the Byzantine cluster's founding record.
+  kEvidence = 5,
+  kRights = 6,  // answered by the line "all", or by lines such as "call PATTERN"
+  kCount = 7,   // the rest is a Loss, and how many there were in 8 bytes
 };
 
 // What only a program can see, and its node counts in a metric.

@@ -76,7 +76,6 @@ struct Step {
     kWrite,  // `writes`, in any order
     kDrain,
     kChangeMembers,  // `change`
-    kCount,
   };
   Kind kind = Kind::kNone;
   std::string name = {};

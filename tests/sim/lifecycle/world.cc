@@ -268,6 +268,7 @@ class World {
         if (has_node(members_.all() | busy(), old->first) || (members_.all() & ~knowing) != 0)
           continue;
         cluster_.kill(id);
+        std::erase_if(scripts_, [&](const Script& script) { return script.at == old->first; });
         lost_ &= ~node_bit(old->first);
       }
       note(old == machines_.end() ? "join" : "replacement", id, " at ", at.id.value);

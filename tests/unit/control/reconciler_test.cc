@@ -12,7 +12,7 @@
 namespace ringroad::control {
 namespace {
 
-constexpr NodeId kFourth{4};
+constexpr NodeId kNewcomer{4};
 constexpr const char* kSize = "setting/size";
 
 class ReconcilerTest : public testing::Test {
@@ -162,8 +162,8 @@ TEST_F(ReconcilerTest, OneLiarCannotChangeTheRecordAndTwoVotersCan) {
     Prng prng(seed);
     nodes_.clear();
     keys_.clear();
-    begin({.voters = bits({kOne, kTwo, kThree, kFourth}), .is_byzantine = true, .liars_max = 1});
-    nodes_.erase(kFourth);
+    begin({.voters = bits({kOne, kTwo, kThree, kNewcomer}), .is_byzantine = true, .liars_max = 1});
+    nodes_.erase(kNewcomer);
     nodes_[kThree].seen.tokens["a"] = "unused";
     nodes_[kOne].reconciler.propose(kSize, {1, "agreed"}, now_);
     settle();
@@ -182,7 +182,7 @@ TEST_F(ReconcilerTest, OneLiarCannotChangeTheRecordAndTwoVotersCan) {
     for (int i = 0; i < 30; ++i, settle()) {
       const auto& [name, fact] = lies[prng.below(lies.size())];
       const std::uint64_t what = prng.below(5);
-      if (what == 0) write(name, kFourth, fact);
+      if (what == 0) write(name, kNewcomer, fact);
       if (what == 1) write(name, kNoNode, fact);
       if (what == 2) write(name, kOne, std::nullopt);  // it cannot sign as another node
       if (what == 3) keys_.clear();

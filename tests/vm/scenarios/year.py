@@ -156,7 +156,7 @@ def expired_machines_return_without_a_quorum(writer, a, b, c):
     for guest in (b, c):
         advice = wait(lambda: re.search(r'token by (.*?) on .*?, then run here: (.*?)"',
                                         guest.attempt("ringroad node show -j")[1]), "the advice")
-        deploy(guest, advice[2].replace("TOKEN", deploy(a, advice[1]).strip()))
+        deploy(guest, f"echo {deploy(a, advice[1]).strip()} | {advice[2]}")
     writer.check()
     wait(lambda: gateway_ends(a, b) > 80 * DAY, "the renewed gateway")
 

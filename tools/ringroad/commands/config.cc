@@ -217,7 +217,10 @@ absl::StatusOr<ExitCode> change_key(Session& session, const Given& given) {
     const std::string& text = given.text("VALUE");
     ConfigFaults faults("VALUE");
     value = parse_strict_json(text, faults);
-    if (!faults.empty() && (text.starts_with('[') || text.starts_with('{'))) return faults.status();
+    // "[::]:9090" is an address, and no broken list.
+    const bool looks_like_json =
+        text.starts_with('{') || (text.starts_with('[') && !text.contains("]:"));
+    if (!faults.empty() && looks_like_json) return faults.status();
     if (!faults.empty()) value = text;
   }
   if (given.has("--config")) return edit_file(session, given.text("--config"), key, value);
