@@ -273,7 +273,7 @@ void ControlProcess::tick() {
   state_.set_secret_problems(keys_.problems());
   state_.known().certificate = keys_.certificate();
   state_.known().certificate.has_issuer_setting =
-      !configuration_.active().security.tls_issuer.empty();
+      !configuration_.running().security.tls_issuer.empty();
   restart_commands_.add_advice(state_.table().self(), state_.known().certificate);
   state_.table().own().record.issuer = keys_.issuer_rank();
   audit_.look_for_move();
