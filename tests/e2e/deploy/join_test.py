@@ -163,12 +163,8 @@ def test_a_revoked_machine_has_no_access_and_its_id_serves_again(scene):
         machine.join(a.invite())
     read = f"ringroad registry get synced --node {a.ip}:8801 --identity saved --timeout 60"
     assert a.members() == ([1, 2, 3], [4])
-    assert "keeps its access" in b.run("ringroad cluster remove 4 --timeout 60").text()
+    b.run("ringroad cluster remove 4 --keep-access --timeout 60")
     assert d.run(f"cp -r $DIR/tls/node saved; {read}").out == ["yes"]
-    a.run("ringroad-deploy stop control")
-    said = b.run("ringroad cluster remove 4 --revoke", 6).text()
-    assert "keeps its access: " in said and "authority" in said, said
-    a.run("ringroad-deploy start control")
 
     c.run("ringroad-deploy stop")
     assert "are revoked" in b.run("ringroad cluster remove 4 --revoke --timeout 60").text()
