@@ -162,6 +162,8 @@ step_tarball() {
 step_upgrade() {
   build e2e
   tests/compat/run --build-old
+  tests/e2e/deploy/hosts_test.py --build build test_so_does_a_byzantine_one \
+    test_a_cluster_of_the_last_release_becomes_one_of_init_and_join
 }
 
 step_vm_power() {

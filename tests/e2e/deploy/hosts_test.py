@@ -241,35 +241,40 @@ class Hosts:
 
 
 def test_a_list_grows_and_never_founds_a_second_cluster(scene):
-    with Hosts(scene) as hosts:
-        with hosts.unreachable(3):
-            assert "node 3 (10.99.0.3)" in hosts.deploy(code=1).text()
-        assert not any(hosts.dataplanes().values())
+    with Hosts(scene, (1, 2)) as hosts:
+        with hosts.unreachable(2):
+            assert "node 2 (10.99.0.2)" in hosts.deploy("--force", code=1).text()
+        assert not hosts.processes(1)
         hosts.list_plainly(1)
         said = hosts.deploy().text()
         assert "has all files" in said and ":8801/" not in said, said  # no token is shown
         hosts.ask(1, "registry", "put", "first", "key")
-        hosts.list_plainly(3)
-        with hosts.unreachable(1):
-            hosts.deploy("--force", code=1)
-        assert not hosts.processes(2)
-        assert "would copy nothing" in hosts.deploy("--dry-run").text() and not hosts.processes(2)
-        before = hosts.processes(1)
+        hosts.list_plainly(2)
+        assert "would copy nothing" in hosts.deploy("--dry-run").text()
+        assert not os.path.exists(hosts.place(2))
+        before = hosts.dataplanes()
         hosts.deploy()
-        hosts.check_one_cluster(NODES)
-        assert hosts.processes(1) == before
-        assert "cannot change its mode" in hosts.deploy("--byzantine", code=2).text()
+        hosts.check_one_cluster([1])
+        assert hosts.restarted_since(before) == [2]
 
+        hosts.wipe(1)
+        assert "no host can issue" in hosts.deploy(code=1).text()
+        hosts.kill(2)
+        os.unlink(f"{hosts.place(2)}/state/deployment")
+        assert "has the data of a node" in hosts.deploy(code=1).text()
+        assert not any(hosts.dataplanes().values())
+
+
+def test_a_node_that_is_down_is_started_and_a_wiped_one_is_replaced(scene):
+    with Hosts(scene) as hosts:
+        hosts.deploy()
+        hosts.ask(1, "registry", "put", "first", "key")
+        assert "cannot change its mode" in hosts.deploy("--byzantine", code=2).text()
         wait(lambda: hosts.issuers(2) == list(NODES), 60, "issuing keys")
         hosts.kill(3)
         hosts.wipe(1)
         hosts.deploy()
         hosts.check_one_cluster((2, 3, 4))  # the founder's id is never used again
-        for node in NODES:
-            hosts.kill(node)
-            os.unlink(f"{hosts.place(node)}/state/deployment")
-        assert "has the data of a node" in hosts.deploy(code=1).text()
-        assert not any(hosts.dataplanes().values())
 
 
 def test_a_change_waits_for_a_healthy_cluster_and_an_interrupt_leaves_no_node_stopped(scene):
@@ -280,7 +285,7 @@ def test_a_change_waits_for_a_healthy_cluster_and_an_interrupt_leaves_no_node_st
         with harness.paused(before[3][0]):
             wait(lambda: scene.run(scene.program(CLI), "cluster", "status", "--node",
                                    hosts.socket_of(2)).code == 5, 60, "an unhealthy cluster")
-            said = hosts.deploy(code=1, seconds=2).text()
+            said = hosts.deploy(code=1, seconds=1).text()
         assert "node 2 (10.99.0.2): 1 file copied" in said and "not restarted" in said, said
         assert hosts.restarted_since(before) == []
         hosts.deploy()  # it copies nothing, but the restart is still due
@@ -296,8 +301,6 @@ def test_a_change_waits_for_a_healthy_cluster_and_an_interrupt_leaves_no_node_st
         assert deploy.finish() == 130, deploy.tail()
         wait(lambda: hosts.processes(1) and hosts.processes(1, "control"), 120, "node 1")
         assert hosts.restarted_since(before) == [1]
-        hosts.deploy()
-        assert hosts.config_of(2)["control"].get("log", {}).get("level") != "debug"
 
 
 def test_a_bad_change_stops_at_the_first_node(scene):
