@@ -167,12 +167,15 @@ class HostNode:
             "is_byzantine": node.byzantine, "has_key": bool(node.node) and authority.has_key(node),
             "is_outdated": node.stage == COMPLETE and self.outdated.exists(),
             "is_old": adoption.is_old(self.directory), "in_sync": False, "members": {},
+            "is_cut_off": False,
             "is_adopted": node.directory == self.directory and os.path.isdir(node.tls_folder)}
         with contextlib.suppress(Failed):
             if node.stage == COMPLETE:
                 raft, links = members.call(node, "raft.status"), members.links_of(node)
                 facts["members"] = {one: links.get(one, {}).get("address")
                                     for one in raft["voters"] + raft["learners"]}
+                facts["is_cut_off"] = not raft["leader_id"] and all(
+                    link["state"] != "up" for link in links.values())
                 facts["in_sync"] = members.call(node, "node.status").get("in_sync", True)
         return facts
 

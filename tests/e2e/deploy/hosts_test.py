@@ -319,7 +319,7 @@ def test_a_bad_change_stops_at_the_first_node(scene):
         for port in ({"kind": "af_packet", "interface": "none0"}, {"kind": "null"}):
             before = hosts.dataplanes()
             write(cluster={"name": "chosen"}, ports=[port])
-            assert "not restarted: 5, 9" in hosts.deploy(code=1, seconds=8).text()
+            assert "not restarted: 5, 9" in hosts.deploy(code=1, seconds=5).text()
             write(cluster={"name": "chosen"})
             assert set(hosts.restarted_since(before)) <= {1}
             hosts.deploy()
