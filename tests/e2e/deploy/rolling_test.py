@@ -20,15 +20,16 @@ from local_cluster import programs, rolling  # noqa: E402  pylint: disable=wrong
 ELECTION_MS = 5000
 WAIT_MS_MAX = 4000  # of a write, from its first attempt to the answer
 # It notes the signal that ends it, and ends only once the file `go` exists.
-DATAPLANE = """exec python3 -c '
-import os, signal, sys, threading, time
+DATAPLANE = """exec python3 -Bc '
+import os, signal, sys, threading
+from local_cluster.waiting import until
 folder, signals = os.path.dirname(sys.argv[1]), {{signal.SIGTERM, {}}}
 signal.pthread_sigmask(signal.SIG_BLOCK, signals)
 waiter = threading.Thread(target=lambda: print("got", signal.sigwait(signals).name, flush=True))
 waiter.start()
 print("ready", flush=True)
 waiter.join()
-while not os.path.exists(folder + "/go"): time.sleep(0.01)
+until(lambda: os.path.exists(folder + "/go"), 60, "go")
 ' "$2"
 """
 # It notes its arguments. may-stop answers as the file `answer` says.
@@ -39,6 +40,7 @@ echo {{}}
 
 
 def stand_ins(scene, signals="signal.SIGUSR2"):
+    scene.environment["PYTHONPATH"] = f"{harness.TREE}/tools"
     checked = '[ "$3" != --check ] || exit 0\n'
     return Deployment(scene, fake_tree(scene, dataplane=checked + DATAPLANE.format(signals),
                                        **{programs.CLI: CLI.format(scene.directory)}))
