@@ -234,7 +234,6 @@ asio::awaitable<bool> RecordKeeper::take(Step step) {
   bool is_done = true;
   switch (step.kind) {
     case kNone:
-    case kCount:
       break;
     case kLearn:
       learn(step.facts);
