@@ -23,7 +23,7 @@ CONNECT_SECONDS = 10
 
 @dataclasses.dataclass
 class Host:
-    number: int  # of its line. It is the node's id, unless the node has replaced a first member
+    number: int  # of its line. It is the node's id, unless a replacement has got another
     destination: str
     config: str
     directory: str

@@ -326,7 +326,7 @@ def test_a_bad_change_stops_at_the_first_node(scene):
         hosts.check_one_cluster((1, 5, 9))
 
 
-def test_a_byzantine_cluster_is_founded_and_grows(scene):
+def test_a_byzantine_cluster_is_founded_grows_and_replaces_a_host(scene):
     with Hosts(scene, tuple(range(1, 6))) as hosts:
         hosts.list_plainly(4)
         hosts.deploy("--byzantine")
@@ -335,6 +335,9 @@ def test_a_byzantine_cluster_is_founded_and_grows(scene):
         hosts.deploy()
         hosts.check_one_cluster(range(1, 6))
         assert hosts.ask(5, "raft", "status", "-j").json()["mode"] == "byzantine"
+        hosts.wipe(3)
+        hosts.deploy()
+        hosts.check_one_cluster((1, 2, 4, 5, 6))  # this mode uses no id twice
 
 
 def upgrade_and_grow(hosts, *options):
