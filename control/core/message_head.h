@@ -15,8 +15,6 @@
 
 namespace ringroad::control {
 
-inline constexpr std::size_t kMessageHeadBytes = 10;
-
 // A number that is always the same.
 template <std::unsigned_integral T, typename C>
 void code_constant(C& c, T value) {

@@ -62,8 +62,6 @@ class UnlistedFinder : ProblemFinder {
       return gets_snapshot ? "is receiving a snapshot" : "";
     }
     if (record.unsynced->empty()) return "";
-    // Stalled commits are a problem of their own, for which the verdict has an exception.
-    if (*record.unsynced == rule_of(kCommitStalled).name && !local_.lacks_leader) return "";
     return absl::StrCat("is not in sync: ", *record.unsynced);
   }
 

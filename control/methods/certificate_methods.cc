@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "control/core/lifecycle/membership_policy.h"
 #include "control/core/partition.h"
 #include "control/methods/method.h"
 #include "control/tls/issuers.h"
@@ -24,7 +25,6 @@ constexpr std::int64_t kClockOffsetSecondsMax = 120;
 constexpr int kStrangerSeconds = 4;  // a client without a certificate is served for five
 // By then the other voters know of the id from their lists.
 constexpr int kIdClaimSeconds = 120;
-constexpr int kByzantineVotersMax = 7;  // more would make consensus slower
 
 bool is_in_byzantine_mode(const MethodParts& parts) {
   return parts.state.config().consensus.mode == ConsensusMode::kByzantine;
@@ -293,7 +293,7 @@ asio::awaitable<RpcResult> join(MethodParts& parts, Json params, std::shared_ptr
 bool is_to_promote(const MethodParts& parts, NodeId node) {
   const std::uint64_t voters = parts.state.report().consensus.byzantine.voters;
   return is_in_byzantine_mode(parts) && has_node(members_of(parts) & ~voters, node) &&
-         std::popcount(voters) < kByzantineVotersMax;
+         std::popcount(voters) < kVotersMax;
 }
 
 asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_ptr<RpcClient>) {

@@ -33,6 +33,8 @@ asio::awaitable<RpcResult> may_stop(MethodParts& parts, Json params, Client clie
     };
     co_await keeper.until(is_over, timeout);
     reason = "its request was cancelled";
+  } else if (parts.channel.is_turned_away()) {
+    reason = "its dataplane runs, but refuses its control process: " + parts.channel.away_reason();
   } else if (parts.state.is_live()) {  // otherwise the cluster does without it already
     const auto is_granted = [&] {
       reason = keeper.reconciler().ask_to_stop(params.value("leave", false), keeper.record(),

@@ -114,6 +114,7 @@ void DataplaneChannel::stop() {
 asio::awaitable<std::shared_ptr<DataplaneChannel::Session>> DataplaneChannel::attach() {
   auto opened = host::ControlAttachment::connect(options_.socket);
   if (!opened.ok()) {
+    is_turned_away_ = false;
     note_away(std::string(opened.status().message()));
     co_return nullptr;
   }
@@ -159,7 +160,8 @@ asio::awaitable<bool> DataplaneChannel::wait_greeting(std::shared_ptr<Session> s
     if (!error) greeting = session->attachment->greet();
   }
   if (session->is_late) note_away(absl::StrCat(options_.socket, ": the dataplane does not answer"));
-  if (greeting == Greeting::kTurnedAway) {
+  is_turned_away_ = greeting == Greeting::kTurnedAway;
+  if (is_turned_away_) {
     note_away(absl::StrCat(options_.socket, ": ", session->attachment->refusal()));
   }
   co_return greeting == Greeting::kAttached;

@@ -110,6 +110,8 @@ class DataplaneChannel {
   std::string kernels() const;  // which it uses; empty when it is not told
   std::uint64_t packets_dropped() const;
   const std::string& away_reason() const { return away_reason_; }
+  // A dataplane runs, but has refused this process: it may be of another release.
+  bool is_turned_away() const { return is_turned_away_; }
 
   // False when there is nothing to read.
   bool read_report(NodeReport& out) const;
@@ -140,6 +142,7 @@ class DataplaneChannel {
   std::shared_ptr<Session> greeting_;  // while its greeting is waited for
   std::shared_ptr<Session> session_;   // while attached
   std::string away_reason_ = "not tried yet";
+  bool is_turned_away_ = false;
   bool is_gathering_ = false;  // in together()
   bool dozes_ = false;         // see collect()
   std::uint64_t next_request_ = 1;

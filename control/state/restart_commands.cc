@@ -16,7 +16,6 @@ constexpr char kMarker[] = "deployment";
 constexpr char kScript[] = "tools/deploy_distributed.sh ";
 constexpr char kInstalledScript[] = "ringroad deploy ";
 constexpr char kSystemDeployment[] = "/var/lib/ringroad-deploy";
-constexpr char kHostConfig[] = "/node.json";
 constexpr std::size_t kMarkerBytesMax = 4096;
 // As tools/packaging/systemd installs the units.
 constexpr char kUnitSockets[] = "/run/ringroad";
@@ -88,11 +87,6 @@ void RestartCommands::add_advice(NodeId node, CertificateFacts& facts) const {
   facts.deploy_option = joined->option;
 }
 
-// The folder of a node that deploy --hosts put here, with sockets in run/ and logs in logs/.
-std::string RestartCommands::host_directory() const {
-  return std::filesystem::path(folder_).parent_path().string();
-}
-
 // A node whose sockets are elsewhere was not started by the unit, even where that is installed.
 bool RestartCommands::has_unit(const std::string& program, NodeId node) const {
   return folder_ == kUnitSockets && std::ranges::any_of(kUnitFolders, [&](const char* units) {
@@ -122,13 +116,6 @@ std::string RestartCommands::command(const char* verb, NodeId node, Restart rest
   if (Advice(root_).is_in_container()) {
     return cat(verb, " the container of ringroad-", restart_name(restart));
   }
-  if (is_file(absl::StrCat(root_, host_directory(), kHostConfig))) {
-    const std::string unit = cat("ringroad-node-", node.value, "-", restart_name(restart));
-    if (is_file(cat(root_, kUnitFolders[0], "/", unit, ".service")))
-      return cat("sudo systemctl ", verb, " ", unit);
-    return cat(std::string_view(verb) == "start" ? "" : "end that process, then ",
-               "run deploy --hosts again");
-  }
   const std::string program = cat("ringroad-", restart_name(restart));
   if (has_unit(program, node)) return cat("sudo systemctl ", verb, " ", program, "@", node.value);
   return cat(verb, " it by hand: ", program, " --config FILE");
@@ -146,11 +133,7 @@ std::optional<std::string> RestartCommands::config_file(NodeId node) const {
   if (const auto deployment = find_deployment(node)) {
     return absl::StrCat(deployment->directory, config_name(node));
   }
-  const std::string config = absl::StrCat(host_directory(), kHostConfig);
-  const std::string log =
-      absl::StrCat(host_directory(), "/logs/node-", node.value, "-dataplane.log");
-  if (!is_file(root_ + config) || !is_file(root_ + log)) return std::nullopt;
-  return config;
+  return std::nullopt;
 }
 
 }  // namespace ringroad::control

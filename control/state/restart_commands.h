@@ -39,7 +39,6 @@ class RestartCommands {
   std::optional<Deployment> find_deployment(NodeId node) const;
   // Of this machine's node of init or join, whatever its id.
   std::optional<Deployment> find_joined() const;
-  std::string host_directory() const;
   bool has_unit(const std::string& program, NodeId node) const;
   std::string command(const char* verb, NodeId node, Restart restart) const;
 

@@ -32,6 +32,10 @@ def _find_risk(deployment: Deployment) -> str:
                         str(min(deployment.patience, QUORUM_SECONDS)))
     except Failed:
         return "no majority of the voters answers it"
+    for kind in () if status["byzantine"] else ("topic", "queue"):
+        for stream in members.command(deployment, kind, "list")[f"{kind}s"]:
+            if stream["copies"] == 1:
+                return f"the {kind} {stream['name']} has only one copy"
     return ""
 
 

@@ -78,10 +78,17 @@ def _await_permission(deployment: Deployment, node: int, is_leaving: bool) -> No
         answer = request.communicate()[0]
     if request.returncode == CliFailed.UNHEALTHY:
         raise Failed(f"node {node} may not stop: {json.loads(answer)['reason']}",
-                     "fix that and run this again; --patience waits longer")
+                     "fix that and run this again; --patience waits longer, and --force accepts "
+                     "an outage")
     if request.returncode != 0:
         raise Failed(f"node {node} does not say whether it may stop", f"{DEPLOY} status"
                      + deployment.option)
+
+
+def _end_turn(deployment: Deployment, node: int) -> None:
+    with holding_signals(), contextlib.suppress(Failed):
+        programs.cli(deployment.build, "node", "may-stop", "--cancel", "--node",
+                     deployment.control_socket_of(node))
 
 
 @contextlib.contextmanager
@@ -93,9 +100,7 @@ def permitted(deployment: Deployment, node: int, is_leaving: bool = False) -> ty
         check_signals()
         yield
     except (Failed, OSError):
-        with holding_signals(), contextlib.suppress(Failed):
-            programs.cli(deployment.build, "node", "may-stop", "--cancel", "--node",
-                         deployment.control_socket_of(node))
+        _end_turn(deployment, node)
         raise
 
 
@@ -139,6 +144,8 @@ def restarting(deployment: Deployment, node: int, takes_turn: bool) -> typing.It
             yield
         if takes_turn:
             _await_sync(deployment, node)
+    if asks:  # a turn that was taken under 0.5.0 would otherwise last for a minute
+        _end_turn(deployment, node)
 
 
 def restart_all(deployment: Deployment, is_forced: bool) -> None:

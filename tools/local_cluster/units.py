@@ -164,10 +164,10 @@ def check_directory(path: str) -> None:
                      "trust the files in a node's directory", "choose another directory", code=2)
 
 
-def warn_of_foreign(said: str, where: str = "") -> None:
+def warn_of_foreign(said: str) -> None:
     """`said` is the output of `on_host.sh install`."""
     for path in re.findall(r"^foreign (.*)", said, re.M):
-        warn(f"{where}{path}: is outside the node's directories, so its owner is not changed",
+        warn(f"{path}: is outside the node's directories, so its owner is not changed",
              f"put a copy below {places.SYSTEM_CONFIG} or {places.SYSTEM_DATA}, and name that in "
              f"the configuration. Or, if only this node needs it: sudo chown -R "
              f"{places.SYSTEM_USER}: {shlex.quote(path)}")

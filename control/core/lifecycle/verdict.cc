@@ -165,8 +165,6 @@ HealthVerdict judge_health(std::span<const Problem> problems, NodeId self, std::
   // Nobody needs the vote or the copies of a node that is no member.
   const std::uint64_t others = has_node(members, self) ? members & ~node_bit(self) : 0;
   const auto blocks = [&](const Problem& problem) {
-    // If a rolling change of a setting stalls the commits, only its remaining restarts help.
-    if (problem.kind == kCommitStalled && verdict.has(kSettingsDiffer)) return false;
     const ProblemRule& rule = rule_of(problem.kind);
     return (rule.has(kBlocksStop) && (problem.affected & others) != 0) ||
            (rule.has(kBlocksOwnStop) && has_node(problem.affected, self));

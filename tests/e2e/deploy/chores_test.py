@@ -86,7 +86,10 @@ def test_the_last_copy_of_the_data_is_deleted_only_on_request(scene):
     for machine in (b, c):
         machine.join(a.invite())
     c.eventually("ringroad cluster status")
-    c.run("ringroad-deploy destroy")
+    c.run("ringroad topic declare single --copies 1 --timeout 60")
+    refused(c, "single has only one copy")
+    c.run("ringroad topic declare single --copies 3 --timeout 60")
+    c.eventually("ringroad-deploy destroy")
     b.run("ringroad-deploy stop")
     refused(a, "no majority")
     b.run(b.advised + refused(b, "does not run") + "; test ! -e $DIR")

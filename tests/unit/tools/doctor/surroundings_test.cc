@@ -412,23 +412,6 @@ TEST_F(Doctor, TellsIpv6AddressesOfTheMetricsPortApart) {
   expect("metrics", kOk, "is free");
 }
 
-TEST_F(Doctor, NamesTheUnitsOfANodeThatWasDeployedFromElsewhere) {
-  config().host.socket = "/opt/ringroad/run/node-1.sock";
-  examination_.status = {{"buffers_total", 4'095},
-                         {"buffers_free", 95},
-                         {"loops", {{{"name", "io 0"}, {"busy_share", 0.001}}}}};
-  plant("/opt/ringroad/node.json", "{}");
-  expect("buffers", kWrong, "4,000 are not given back", "run deploy --hosts again");
-  plant("/etc/systemd/system/ringroad-node-1-dataplane.service", "");
-  expect("buffers", kWrong, "4,000 are not given back",
-         "sudo systemctl restart ringroad-node-1-dataplane");
-  const control::RestartCommands restart_commands("/opt/ringroad/run", examination_.root);
-  EXPECT_EQ(restart_commands.config_file(NodeId{1}), std::nullopt) << "whose it is, its log tells";
-  plant("/opt/ringroad/logs/node-1-dataplane.log", "");
-  EXPECT_EQ(restart_commands.config_file(NodeId{1}), "/opt/ringroad/node.json");
-  EXPECT_EQ(restart_commands.config_file(NodeId{2}), std::nullopt);
-}
-
 TEST_F(Doctor, NamesNoUnitForANodeThatWasStartedByHand) {
   const auto command = [this](const char* sockets) {
     return control::RestartCommands(sockets, examination_.root)
