@@ -12,6 +12,7 @@ if not is_sanitized
   planted_streams_sim = executable('planted_streams_sim', streams_sim_sources,
     link_whole: [planted_machine_lib, static_library('planted_streams', consensus_stream_sources,
       cpp_args: '-DRINGROAD_PLANTED_STREAM_BUGS', dependencies: consensus_stream_deps)],
+    link_args: planted_link_args,
     cpp_args: '-DRINGROAD_PLANTED_STREAM_BUGS', dependencies: streams_sim_deps)
   test('streams_sim_long', planted_streams_sim, env: {'RINGROAD_SEEDS': '2000'},
     suite: ['long', 'long-sim'], protocol: 'gtest', timeout: 1500)

@@ -10,7 +10,9 @@ test('stream_histories', executable('histories_test', 'histories_test.cc',
 planted_machine_lib = static_library('planted_machine', consensus_machine_sources,
   cpp_args: '-DRINGROAD_PLANTED_STREAM_BUGS', override_options: hot_options + cold_options,
   dependencies: [base_dep, absl_btree_dep])
+# The linker may still take the ordinary one, for a template that only that one instantiates.
+planted_link_args = ['-Wl,--allow-multiple-definition']
 test('stream_histories_planted', executable('planted_histories_test', 'histories_test.cc',
-    link_whole: planted_machine_lib, override_options: hot_options,
+    link_whole: planted_machine_lib, link_args: planted_link_args, override_options: hot_options,
     cpp_args: '-DRINGROAD_PLANTED_STREAM_BUGS', dependencies: [consensus_machine_dep, gtest_dep]),
   suite: ['long', 'long-sim'], protocol: 'gtest', timeout: 600)
