@@ -21,7 +21,7 @@ constexpr double kSlowAnswerSeconds = 20;  // on top of the time that the reques
 
 // The oldest of these keys has the turn. Each lasts until it is cancelled, or for a minute.
 constexpr const char* kTurnKeys = "ringroad/restarting/";
-constexpr double kTurnSeconds = 60;
+constexpr double kTurnLeaseSeconds = 60;
 
 // That release names only some of its problems. Of the others, warnings do not block a stop.
 std::string obstacle_in(const json& status) {
@@ -37,7 +37,7 @@ std::string obstacle_in(const json& status) {
 absl::StatusOr<std::string> queue_for_turn(Session& session, const std::string& key) {
   const auto own = session.ask("registry.get", {{"key", key}});
   const auto lease = own.ok() ? session.ask("lease.keep", {{"lease", count_of(*own, "lease")}})
-                              : session.ask("lease.grant", {{"ttl_seconds", kTurnSeconds}});
+                              : session.ask("lease.grant", {{"ttl_seconds", kTurnLeaseSeconds}});
   if (!lease.ok()) return lease.status();
   if (!own.ok()) {
     const auto put = session.ask(
