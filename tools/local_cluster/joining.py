@@ -158,6 +158,11 @@ def init(deployment: Deployment, options: Options) -> int:
             "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX),
             "mode": "byzantine" if is_byzantine else "raft"}, options)
         members.await_in_sync(deployment)
+        if "--restore" in options:  # joining nodes copy the settings that this one runs with
+            members.await_voters(deployment)  # by then, its file has those of the backup's record
+            with rolling.restarting(deployment, 1, takes_turn=False):
+                pass
+            members.await_in_sync(deployment)
     return _finish_init(deployment)
 
 

@@ -52,6 +52,7 @@ def run_advice(machine, inviter):
 def test_a_restored_cluster_replaces_a_wiped_machine(scene):
     _, a, b, c = first_and_others(scene, 3)
     a.run("ringroad registry put kept yes; ringroad queue submit jobs first; "
+          "ringroad config set /consensus/election_timeout_ms 2345; "
           "ringroad cluster backup backup; ringroad-deploy destroy --force")
     a.run("head -c 100 backup >cut; ringroad-deploy init --restore cut", 1)
     assert not a.processes()
@@ -59,6 +60,7 @@ def test_a_restored_cluster_replaces_a_wiped_machine(scene):
     a.run(f"FILE=backup; {restore.strip()} --zone az-1 --region west")
     for machine in (b, c):
         machine.join(a.invite())
+    assert c.run("ringroad config get /consensus/election_timeout_ms").out == ["2345"]
     member = c.run("ringroad cluster members -j").json()["members"][0]
     assert (member["zone"], member["region"], member["can_issue"]) == ("az-1", "west", True)
 
