@@ -197,14 +197,15 @@ def test_leader_and_members_follow_the_configuration_by_themselves(scene):
         now = cluster.status(1)
         return now["leader_id"] == 2 and now["term"] > term
 
-    def await_voters(voters, what):
-        wait(lambda: cluster.status(1)["voters"] == voters, 120, what)
+    def members():
+        now = cluster.status(1)
+        return now["voters"], now["learners"]
 
     # It has to be up for 10 s, and leadership goes there every 30 s at most.
     wait(leads_again, 120, "a leader in the preferred zone")
-    await_voters([1, 2, 3, 4], "node 4 to vote")
-    cluster.kill(4)
-    await_voters([1, 2, 3], "node 4 to be removed")
+    wait(lambda: members() == ([1, 2, 3], [4]), 120, "node 4 to be added")
+    cluster.kill(3)
+    wait(lambda: members() == ([1, 2, 4], []), 120, "node 4 to take the place of node 3")
     cluster.ask(1, "registry", "put", "color", "blue")
 
 
