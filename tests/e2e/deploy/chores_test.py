@@ -46,7 +46,7 @@ def run_advice(machine, inviter):
     advice = machine.await_problem("its certificate expired")["text"]
     invite, join = re.search(r"token by (.*) on .*, then run here: (.*)", advice).groups()
     (token,) = inviter.run(inviter.advised + invite).out
-    return machine.run(f"echo {token} | {machine.advised}{join}")
+    return machine.run(f"{machine.advised}echo {token} | {join}")
 
 
 def test_a_restored_cluster_replaces_a_wiped_machine(scene):
