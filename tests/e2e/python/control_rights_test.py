@@ -13,7 +13,7 @@ sys.path[:0] = [HERE, *(os.path.join(HERE, "..", name) for name in (".", "consen
 import harness  # noqa: E402
 from agent_scene import LONG  # noqa: E402
 from local_cluster import programs, sockets  # noqa: E402
-from rights_test import NOBODY, STRANGER, apply, as_nobody, edit, start  # noqa: E402
+from rights_test import ALL_RIGHTS, NOBODY, STRANGER, apply, as_nobody, edit, start  # noqa: E402
 
 KEY, SECRET, OWN_KEY = "nats/kv/pay/salary", "a-private-value", "nats/kv/notes/color"
 RULE = {"who": f"group:{NOBODY}", "follow": ["orders", "$KV.notes.color"],
@@ -26,6 +26,7 @@ DENIED = {
     "cluster.join": {"address": "127.0.0.1", "timeout_seconds": 0.1},
     "config.apply": {"document": {}},
     "config.rollback": {},
+    "config.set": {"key": "/rights"},
     **dict.fromkeys(("cluster.add", "cluster.promote", "cluster.remove"), {"node_id": 9}),
     "cluster.losses": {},
     "cluster.accept_losses": {},
@@ -33,6 +34,7 @@ DENIED = {
     "lb.order": {"node_id": 9},
     "link.reset": {"peer_id": 9},
     "node.drain": {},
+    "node.may_stop": {},
     "node.undrain": {},
     "registry.get": {"key": KEY},
     "registry.put": {"key": KEY, "value": "x"},
@@ -43,6 +45,7 @@ DENIED = {
     "registry.range": {},
     "registry.read_all": {},
     "registry.watch": {"key": "", "prefix": True, "from_revision": 1},
+    "token.withdraw": {"id": "0"},
 }
 # The parameters of the other methods, where they need any. Node 9 does not exist.
 PARAMETERS = {
@@ -106,7 +109,7 @@ def test_each_method_declares_its_rights_and_none_gives_a_restricted_user_the_se
     items = [{"key": key, "value": "x"} for key in (OWN_KEY, KEY)]
     assert json.loads(reply_to_nobody(path, "registry.put_all", {"items": items}))["written"] == 1
     assert cluster.ask(1, "registry", "get", KEY).out == [SECRET]
-    apply(cluster)
+    apply(cluster, ALL_RIGHTS)
     assert SECRET in reply_to_nobody(path, "registry.get", {"key": KEY})
 
     with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as lines:

@@ -20,6 +20,7 @@ import ringroad  # noqa: E402
 
 NOBODY, STRANGER, OWN_TYPE = 65534, 54321, 0x5300_0001
 CALL, EVENTS = 0, 5
+ALL_RIGHTS = {"who": "*", **dict.fromkeys(("serve", "call", "publish", "follow"), [">"])}
 RULE = {"who": f"user:{NOBODY}", "serve": ["guest"], "call": ["open"], "publish": ["news"]}
 
 
@@ -183,7 +184,8 @@ def test_the_node_refuses_what_goes_around_the_library(scene):
     cluster.controls[1].end(LONG)
     edit(cluster, lambda config: config.update(rights=[]))
     cluster.start_controls(1)
-    harness.wait(lambda: results(*bad) == {"DELIVERED"}, LONG, "the rules of the file")
+    harness.wait(lambda: results(note(CALL, b"open")) == {"NOT_SENT"}, LONG, "no rule to apply")
+    assert results(*bad) == {"NOT_SENT"}
 
 
 def test_a_running_agent_loses_and_regains_rights(scene):
@@ -209,7 +211,7 @@ def test_a_running_agent_loses_and_regains_rights(scene):
         guest.submit("open", "job")
         raise AssertionError("it may still submit")
     harness.wait(lambda: services() == [], LONG, "the service to go")
-    apply(cluster)
+    apply(cluster, ALL_RIGHTS)
     harness.wait(lambda: services() == ["extra"], LONG, "the service to return")
     assert guest.call("open", "again", LONG) == b"again"
 
