@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "control/cluster/record_keeper.h"
 #include "control/core/lifecycle/membership_policy.h"
 #include "control/core/partition.h"
 #include "control/methods/method.h"
@@ -76,7 +77,7 @@ Issuer issuer_of(const MethodParts& parts, NodeId wanted = kNoNode) {
 
 NodeId wanted_in(const Json& params) { return NodeId{params.value("node_id", kNoNode.value)}; }
 
-RpcResult invite(MethodParts& parts, const Json& params) {
+RpcResult make_token(MethodParts& parts, const Json& params) {
   const std::string listen = parts.process().remote_listen;
   if (listen.empty()) {
     return RpcError::failed(
@@ -96,6 +97,17 @@ RpcResult invite(MethodParts& parts, const Json& params) {
   return Json{{"schema_version", 1},  {"secret", invitation->secret},
               {"id", invitation->id}, {"authority_sha256", invitation->authority},
               {"listen", listen},     {"valid_seconds", kInvitationLasts.count / 1'000'000'000}};
+}
+
+// A token names this node's issuing key. If that key is new, it has yet to sign the certificate
+// that the node shows to a joining machine.
+asio::awaitable<RpcResult> invite(MethodParts& parts, Json params, std::shared_ptr<RpcClient>) {
+  const auto is_current = [&] {
+    const RenewalFacts facts = parts.keys.renewal_facts();
+    return !facts.can_issue || !facts.is_node_due;
+  };
+  if (!is_current()) co_await parts.keeper.until(is_current, seconds(3));
+  co_return make_token(parts, params);
 }
 
 // Why no member can join now. Nothing: one can.
@@ -327,7 +339,7 @@ asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_p
 }  // namespace
 
 std::vector<Method> certificate_methods() {
-  return {{.name = "certificate.invite", .read = invite},
+  return {{.name = "certificate.invite", .act = invite},
           {.name = "certificate.join", .act = join},
           {.name = "cluster.enroll", .act = enroll}};
 }

@@ -69,7 +69,7 @@ absl::Status status_of_rpc_error(const nlohmann::json& error) {
     if (fault.is_string()) text += "\n  " + printable(fault.get<std::string>());
   }
   absl::Status status{code_of(error), text};
-  status.SetPayload(kAnswered, absl::Cord{child_of(error, "data").dump()});
+  status.SetPayload(kAnswered, absl::Cord{absl::string_view(child_of(error, "data").dump())});
   return status;
 }
 

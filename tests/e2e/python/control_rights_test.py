@@ -61,18 +61,22 @@ PARAMETERS = {
 }
 
 
+def open_control_to_nobody(cluster):
+    """Returns the control socket of node 1."""
+    cluster.controls[1].end(LONG)
+    group = grp.getgrgid(NOBODY).gr_name
+    edit(cluster, lambda config: config.setdefault("control", {}).update(group=group))
+    cluster.start_controls(1)
+    return cluster.scene.path("node-1-control.sock")
+
+
 def start_with_secret(scene):
     """Returns the cluster, and the control socket of node 1."""
     cluster = start(scene)
     lease = cluster.json(1, "registry", "lease", "grant", 3600)["lease"]
     cluster.ask(1, "registry", "put", KEY, SECRET, "--lease", lease)
     apply(cluster, RULE)
-    path = scene.path("node-1-control.sock")
-    cluster.controls[1].end(LONG)
-    group = grp.getgrgid(NOBODY).gr_name
-    edit(cluster, lambda config: config.setdefault("control", {}).update(group=group))
-    cluster.start_controls(1)
-    return cluster, path
+    return cluster, open_control_to_nobody(cluster)
 
 
 def reply_to_nobody(path, method, parameters, user=NOBODY):
@@ -112,6 +116,10 @@ def test_each_method_declares_its_rights_and_none_gives_a_restricted_user_the_se
     apply(cluster, ALL_RIGHTS)
     assert SECRET in reply_to_nobody(path, "registry.get", {"key": KEY})
 
+
+def test_the_first_rule_ends_a_capture_of_another_user(scene):
+    cluster = start(scene)
+    path = open_control_to_nobody(cluster)
     with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as lines:
         connection.settimeout(LONG)
         with as_nobody():
