@@ -45,9 +45,10 @@ MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeMo
   const auto last = raft_status.at("last_index").get<std::uint64_t>();
   for (const auto& member : raft_status.at("members")) {
     const std::uint64_t bit = node_bit(NodeId{member.at("node_id").get<std::uint16_t>()});
-    // Only the leader knows who answers it. The others go by gossip.
+    // Only the leader knows who answers it. The others go by their links and by gossip.
     const nlohmann::json& active = member.at("active");
-    if (active.is_null() ? (facts.seen & bit) != 0 : active == true) facts.living |= bit;
+    const bool is_heard = ((state.links_up() | facts.seen) & bit) != 0;
+    if (active.is_null() ? is_heard : active == true) facts.living |= bit;
     if (!member.at("match_index").is_number()) continue;  // told by a leader only
     const bool lacks_few = member["match_index"].get<std::uint64_t>() + kEntriesLacking >= last;
     if (lacks_few) facts.caught_up |= bit & facts.learners;

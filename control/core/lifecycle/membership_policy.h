@@ -17,7 +17,7 @@
 
 namespace ringroad::control {
 
-// As the leader knows it. Other nodes take `living` from gossip, and know nobody to be caught up.
+// As the leader knows it. Other nodes estimate `living`, and know nobody to be caught up.
 struct MembershipFacts {
   NodeId leader;                           // this node
   std::uint64_t voters = 0, learners = 0;  // Raft's configuration
