@@ -6,6 +6,7 @@ A test run takes 5 renewals. The whole proof takes 100, with 20 killed control p
 """
 
 import os
+import re
 import signal
 import sys
 import time
@@ -58,6 +59,12 @@ def change_authority(nodes):
             file.write(old + new)
     await_new_files(nodes, lambda: nodes.replace("ca.pem", "both"))
     await_new_files(nodes, lambda: change_certificates(nodes))
+
+    def have_shown_new_certificates():
+        return all(len(set(re.findall(r'a secret for a link" peer=(\d+)', one.text().rpartition(
+            "certificate taken up")[2]))) == len(nodes.ids) - 1 for one in nodes.controls.values())
+
+    wait(have_shown_new_certificates, 30, "all links to be renewed", nodes.controls[1])
     await_new_files(nodes, lambda: nodes.replace("ca.pem", "new"))
 
 
