@@ -301,7 +301,8 @@ asio::awaitable<bool> RecordKeeper::apply_setting(std::string name) {
                          "; or change the setting with ringroad config set");
   }
   report(name, fault);
-  co_return fault.empty();
+  const bool is_applied = fault.empty();
+  co_return is_applied;
 }
 
 // Other failures end by themselves, or are reported as problems of consensus.

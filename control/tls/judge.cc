@@ -140,8 +140,8 @@ int issuers_index() {
   const auto release = [](void*, void* held, CRYPTO_EX_DATA*, int, long, void*) {
     delete static_cast<IssuersOfStore*>(held);
   };
-  static const int index = X509_STORE_get_ex_new_index(0, nullptr, nullptr, nullptr, release);
-  return index;
+  static const int kIndex = X509_STORE_get_ex_new_index(0, nullptr, nullptr, nullptr, release);
+  return kIndex;
 }
 
 // OpenSSL asks only the current list of a certificate's own signer, and knows no marks.
