@@ -281,7 +281,12 @@ class World {
   // Half of the machines are lost for good first.
   void remove(NodeId node, Machine& at) {
     if (node == at.id) return;
-    const bool is_spare = std::popcount(members_.voters) >= 3;
+    // A voter that has not yet applied the third one's promotion still needs both of the first two.
+    const std::uint64_t informed = mask_of([&](Machine& one) {
+      const std::optional<Record> record = record_at(cluster_, one.id);
+      return record && record->members().voters == members_.voters;
+    });
+    const bool is_spare = std::popcount(members_.voters & informed) >= 3;
     if (is_spare && lost_ == 0 && !is_running(Script::Kind::kRemove) &&
         !is_running(Script::Kind::kLeave) && one_in(2)) {
       note("lost", node.value);
