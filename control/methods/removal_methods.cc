@@ -154,7 +154,6 @@ asio::awaitable<RpcResult> remove_and_revoke(MethodParts& parts, Json params, Re
   }
   const bool is_byzantine = parts.state.config().consensus.mode == ConsensusMode::kByzantine;
   if (auto* const result = std::get_if<Json>(&removed)) {
-    keeper.learn(facts_of(*plan));
     const bool has_none = keeps_access || !parts.state.config().security.tls_enabled;
     if (has_none || !plan->facts.empty()) (*result)["revoked"] = !has_none;
     // A new machine with that id must not find the request.
@@ -167,6 +166,7 @@ asio::awaitable<RpcResult> remove_and_revoke(MethodParts& parts, Json params, Re
     if (!is_written()) keeper.reconciler().retract(name);
     if (!keeps_access && has_authority) (*result)["has_authority"] = true;
     co_await keeper.until(is_tidy, seconds(1));
+    keeper.learn(facts_of(*plan));
   } else if (std::get<RpcError>(removed).kind != "timed_out" && !is_byzantine) {
     keeper.reconciler().retract(name);
   }

@@ -42,6 +42,25 @@ bool is_removal_done(const std::string& request, const Record& record) {
          !is_member(record, node_named_in(request));
 }
 
+// The facts that revoke the machines whose removal is done.
+std::vector<std::string> revocations_due(const Record& record) {
+  std::vector<std::string> due;
+  for (const auto& [request, names] : record.requests()) {
+    if (!is_removal_done(request, record)) continue;
+    for (const std::string& name : names) {
+      if (name.starts_with(kRevokedFacts)) due.push_back(name);
+    }
+  }
+  return due;
+}
+
+// A voter stores a change of members with its next write. If the only one crashed before that, it
+// would need the removed voter again. So such a revocation is written first, and learned from
+// there.
+bool records_revocations_first(const Record& record) {
+  return !record.members().is_byzantine && std::popcount(record.members().voters) == 1;
+}
+
 // The members that somebody has asked to remove.
 std::uint64_t being_removed(const Record& record) {
   std::uint64_t nodes = 0;
@@ -190,11 +209,8 @@ Facts Reconciler::facts_to_learn(const Record& record, const RecordCopy& copy,
     if (!covers(copy.facts, name, fact)) facts[name] = fact;
   };
   for (const auto& [name, fact] : record.facts()) learn(name, fact);
-  for (const auto& [request, names] : record.requests()) {
-    if (!is_removal_done(request, record)) continue;
-    for (const std::string& name : names) {
-      if (name.starts_with(kRevokedFacts)) learn(name, {});
-    }
+  if (!records_revocations_first(record)) {
+    for (const std::string& name : revocations_due(record)) learn(name, {});
   }
   if (!facts.empty()) return facts;
 
@@ -244,6 +260,9 @@ std::vector<RecordWrite> Reconciler::writes_to_make(const Record& record, const 
     want_facts(kValidFacts);
     if (!writes.empty()) return writes;
     want_facts("");
+    for (const std::string& name : revocations_due(record)) {
+      if (records_revocations_first(record) && !copy.facts.contains(name)) want(name, {});
+    }
     for (const auto& [name, proposal] : proposals_) {
       if (proposal.state == Proposal::State::kWanted) want(name, proposal.fact);
     }

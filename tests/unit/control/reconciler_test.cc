@@ -146,6 +146,19 @@ TEST_F(ReconcilerTest, WhatStaysValidIsWrittenBeforeAnyRevocation) {
   EXPECT_EQ(step.writes[0].name, "valid/member");
 }
 
+TEST_F(ReconcilerTest, TheLastVoterWritesARevocationBeforeItEndsTheRemovedOnesLink) {
+  begin({.voters = bits({kOne})});
+  const std::string revocation = std::string(kRevokedFacts) + "machine-2";
+  write(std::string(kRemoveRequests) + "2", kNoNode, Fact{1, revocation});
+  Node& node = nodes_[kOne];
+  const Record before = record();
+  take(node, node.reconciler.next(&before, node.copy, node.seen, now_));
+  EXPECT_TRUE(record().facts().contains(revocation));
+  EXPECT_FALSE(node.copy.facts.contains(revocation));
+  settle();
+  EXPECT_TRUE(node.copy.facts.contains(revocation));
+}
+
 TEST_F(ReconcilerTest, CertificatesAreRenewedWithoutTheRecord) {
   begin({.voters = bits({kOne}), .learners = bits({kTwo})});
   for (auto& [id, node] : nodes_) {
