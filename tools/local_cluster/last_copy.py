@@ -33,7 +33,11 @@ def _find_risk(deployment: Deployment) -> str:
     except Failed:
         return "no majority of the voters answers it"
     for kind in () if status["byzantine"] else ("topic", "queue"):
-        for stream in members.command(deployment, kind, "list")[f"{kind}s"]:
+        try:
+            streams = members.command(deployment, kind, "list")[f"{kind}s"]
+        except Failed:
+            return f"it cannot list the cluster's {kind}s"
+        for stream in streams:
             if stream["copies"] == 1:
                 return f"the {kind} {stream['name']} has only one copy"
     return ""

@@ -78,8 +78,8 @@ def _await_permission(deployment: Deployment, node: int, is_leaving: bool) -> No
         answer = request.communicate()[0]
     if request.returncode == CliFailed.UNHEALTHY:
         raise Failed(f"node {node} may not stop: {json.loads(answer)['reason']}",
-                     "fix that and run this again; --patience waits longer, and --force accepts "
-                     "an outage")
+                     "fix that and run this again; --patience waits longer"
+                     + ("" if is_leaving else ", and restart --force accepts an outage"))
     if request.returncode != 0:
         raise Failed(f"node {node} does not say whether it may stop", f"{DEPLOY} status"
                      + deployment.option)
