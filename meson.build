@@ -51,6 +51,11 @@ if meson.version().version_compare('>=1.4') and get_option('sanitize') == 'none'
   add_project_arguments('-U_GLIBCXX_ASSERTIONS', language: 'cpp')
 endif
 
+# conda-forge's libstdc++ is built for a glibc without these calls. Its timed waits would then
+# follow the wall clock, and last an hour longer when the clock is set back by an hour.
+add_project_arguments('-D_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1',
+  '-D_GLIBCXX_USE_PTHREAD_MUTEX_CLOCKLOCK=1', language: 'cpp')
+
 # The assertions of Abseil and asio are for debugging, and slow both the build and the B-trees.
 # RR_CHECK ignores NDEBUG. JSON's assertions stay: without them, a missing key is a wild read.
 if get_option('sanitize') == 'none' and not get_option('fuzz')
