@@ -8,7 +8,6 @@
 #include "control/base/rethrow.h"
 #include "control/rpc/inner_client.h"
 #include "control/state/zones.h"
-#include "dataplane/system/clock.h"
 
 namespace ringroad::control {
 namespace {
@@ -81,10 +80,6 @@ void MembershipManager::stop() {
   methods_.on_gone(*self_);
 }
 
-Nanos MembershipManager::pause() const {
-  return state_.known().member_gaps.empty() ? kLookSeldom : kLookOften;
-}
-
 void MembershipManager::report_zone_fault() {
   std::string fault =
       zone_fault(state_.config(), state_.table(), state_.report().consensus.voters_without_zone);
@@ -92,7 +87,7 @@ void MembershipManager::report_zone_fault() {
   zone_fault_ = std::move(fault);
 }
 
-void MembershipManager::tick(Nanos now) {
+void MembershipManager::tick(const MembershipFacts& members, Nanos now) {
   const ConsensusCounts& consensus = state_.report().consensus;
   const bool takes_part = state_.is_live() && consensus.is_here && !consensus.is_stopped;
   if (!takes_part) state_.known().member_gaps = {};
@@ -110,10 +105,8 @@ void MembershipManager::tick(Nanos now) {
       return;
     }
   }
-  if (now - last_look_ < pause()) return;
-  last_look_ = now;
-  is_busy_ = true;
-  asio::co_spawn(loop_, look_at_members(), rethrow);
+  if (now - last_look_ >= (state_.known().member_gaps.empty() ? kLookSeldom : kLookOften))
+    find_member_gaps(members, now);
 }
 
 asio::awaitable<void> MembershipManager::hand_over(NodeId node) {
@@ -130,23 +123,14 @@ asio::awaitable<void> MembershipManager::hand_over(NodeId node) {
   is_busy_ = false;
 }
 
-asio::awaitable<void> MembershipManager::look_at_members() {
-  std::string name = "raft.status";
-  nlohmann::json params = nlohmann::json::object();
-  const RpcResult result = co_await methods_.call(std::move(name), std::move(params), self_);
-  const auto* status = std::get_if<nlohmann::json>(&result);
-  if (status != nullptr && !is_stopping_) {
-    const Nanos now = monotonic_now();
-    const MembershipFacts facts = membership_facts(*status, state_, now);
-    const std::uint64_t members = facts.voters | facts.learners;
-    const std::uint64_t known = state_.table().mask_of(&NodeEntry::is_configured);
-    const bool is_automatic = facts.is_automatic;
-    state_.known().member_gaps = {
-        .not_members = is_automatic ? 0 : facts.candidates & ~members,
-        .not_known = members & ~known,
-        .gone = is_automatic ? 0 : members & known & state_.table().gone_for(kGoneForLong, now)};
-  }
-  is_busy_ = false;
+void MembershipManager::find_member_gaps(const MembershipFacts& facts, Nanos now) {
+  last_look_ = now;
+  const std::uint64_t members = facts.voters | facts.learners;
+  const std::uint64_t known = state_.table().mask_of(&NodeEntry::is_configured);
+  const std::uint64_t gone = members & known & state_.table().gone_for(kGoneForLong, now);
+  state_.known().member_gaps = {.not_members = facts.is_automatic ? 0 : facts.candidates & ~members,
+                                .not_known = members & ~known,
+                                .gone = facts.is_automatic ? 0 : gone};
 }
 
 }  // namespace ringroad::control

@@ -30,15 +30,14 @@ class MembershipManager {
                     Nanos now);
 
   // Once a second.
-  void tick(Nanos now);
+  void tick(const MembershipFacts& members, Nanos now);
   // Gives up what is under way.
   void stop();
 
  private:
   void report_zone_fault();
-  Nanos pause() const;
   asio::awaitable<void> hand_over(NodeId node);
-  asio::awaitable<void> look_at_members();
+  void find_member_gaps(const MembershipFacts& facts, Nanos now);
 
   asio::io_context& loop_;
   RpcHandler& methods_;

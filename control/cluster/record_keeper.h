@@ -53,6 +53,8 @@ class RecordKeeper {
   // Null while it cannot be read.
   const Record* record() const { return record_ ? &*record_ : nullptr; }
   const RecordCopy& copy() const { return copy_; }
+  // As of the latest pass in which consensus has answered.
+  const MembershipFacts& membership() const { return membership_; }
   Reconciler& reconciler() { return reconciler_; }
   Observations observe();
   // Adds facts to the copy. They reach the record when it can be written.

@@ -163,10 +163,12 @@ asio::awaitable<RpcResult> remove_and_revoke(MethodParts& parts, Json params, Re
              (record != nullptr && !has_node(record->members().all(), node) &&
               record->entry_of(self, name) == nullptr);
     };
-    if (!is_written()) keeper.reconciler().retract(name);
+    const bool was_written = is_written();
+    if (!was_written) keeper.reconciler().retract(name);
     if (!keeps_access && has_authority) (*result)["has_authority"] = true;
     co_await keeper.until(is_tidy, seconds(1));
-    keeper.learn(facts_of(*plan));
+    // The only voter has to store the removal first, which its reconciler sees to.
+    if (!was_written || keeper.membership().voters != node_bit(self)) keeper.learn(facts_of(*plan));
   } else if (std::get<RpcError>(removed).kind != "timed_out" && !is_byzantine) {
     keeper.reconciler().retract(name);
   }

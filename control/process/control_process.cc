@@ -283,7 +283,7 @@ void ControlProcess::tick() {
   state_.tick(now);
   partitions_.tick(state_, now);
   balancing_.set_quorum(state_.network().with_quorum());
-  membership_manager_.tick(now);
+  membership_manager_.tick(keeper_.membership(), now);
   maybe_reconcile(now);
   if (state_.is_live()) {
     // Without a leader, this node's list of members may be outdated.

@@ -131,10 +131,12 @@ Issuers Issuers::with_facts(SharedFacts facts) const {
     issuers.certificates_.emplace_back(one.get());
   }
   issuers.lists_ = lists_;
+  issuers.trusted_keys_ = trusted_keys_;
   return issuers;
 }
 
 void Issuers::add(X509* certificate) {
+  trusted_keys_.insert(key_id_of(certificate));
   if (node_of_issuer(certificate) == kNoNode || has(certificate)) return;
   X509_up_ref(certificate);
   certificates_.emplace_back(certificate);
@@ -229,8 +231,13 @@ std::vector<std::string> Issuers::issued_to(NodeId node) const {
     if (is_issued_mark(mark) && node_of_mark(mark) == node) marks.push_back(mark);
   };
   for (const auto& list : lists_) std::ranges::for_each(list->serials, add);
-  for (const std::string_view prefix : {kValidFacts, kIssuedFacts}) {
-    for (const auto& [name, value] : facts_under(*facts_, prefix)) add(name.substr(prefix.size()));
+  // A restored record also has the facts of the authority that the lost machines had.
+  for (const IssuedFact& one : issued_in(*facts_)) {
+    if (trusted_keys_.contains(one.signer)) add(one.mark);
+  }
+  if (std::ranges::any_of(certificates_, [&](const auto& one) { return is_revoked(one.get()); })) {
+    for (const auto& [name, value] : facts_under(*facts_, kValidFacts))
+      add(name.substr(kValidFacts.size()));
   }
   for (const Certificate& one : certificates_) {
     if (node_of_issuer(one.get()) == node) marks.push_back(issued_mark(one.get()));

@@ -65,7 +65,7 @@ class Issuers {
   Issuers with_facts(SharedFacts facts) const;
   const TrustFacts& facts() const { return *facts_; }
 
-  // Both take a reference. Certificates that are no issuers are ignored.
+  // Both take a reference. Of an authority that is no issuer, only the key's id is kept.
   void add(X509* certificate);
   void add(X509_CRL* list);
 
@@ -90,7 +90,7 @@ class Issuers {
 
   // Whether the issuer whose name the list has is revoked.
   bool is_of_revoked(const X509_CRL* list) const;
-  // The issued marks of a node's certificates and issuers.
+  // The issued marks of a node's certificates and issuers, under the present authorities.
   std::vector<std::string> issued_to(NodeId node) const;
   // The entries that end a node's access. `shown` is the certificate that it uses, or null.
   std::vector<std::string> marks_to_revoke(NodeId node, const X509* shown) const;
@@ -108,6 +108,7 @@ class Issuers {
   int revoked_issuer(std::span<const std::string> marks) const;
 
   std::vector<Certificate> certificates_;
+  std::set<std::string> trusted_keys_;  // key_id_of() each authority
   std::vector<std::shared_ptr<const List>> lists_;
   SharedFacts facts_ = std::make_shared<const TrustFacts>();
 };

@@ -19,18 +19,16 @@ using Json = nlohmann::json;
 
 constexpr NodeId kFour{4};
 
-// Answers raft.status, and takes note of all changes.
+// Takes note of all changes.
 class FakeMethods final : public RpcHandler {
  public:
   asio::awaitable<RpcResult> call(std::string method, Json params,
                                   std::shared_ptr<RpcClient> client) override {
     EXPECT_EQ(client->who(), "ringroad-control");
-    if (method == "raft.status") co_return status;
     changes.push_back(method + " " + params["node_id"].dump());
     co_return Json::object();
   }
 
-  Json status;
   std::vector<std::string> changes;
 };
 
@@ -49,14 +47,14 @@ class MembershipManagerTest : public testing::Test {
       peer.zone = "az-" + std::to_string(node.value);
       config_.cluster_nodes.push_back(peer);
     }
-    methods_.status = {{"role", "leader"},
-                       {"voters", {1, 2, 3}},
-                       {"learners", Json::array()},
-                       {"joint", false},
-                       {"last_index", 5'000},
-                       {"members",
-                        {member(1, true, 5'000, true), member(2, true, 5'000, true),
-                         member(3, true, 5'000, true)}}};
+    status_ = {{"role", "leader"},
+               {"voters", {1, 2, 3}},
+               {"learners", Json::array()},
+               {"joint", false},
+               {"last_index", 5'000},
+               {"members",
+                {member(1, true, 5'000, true), member(2, true, 5'000, true),
+                 member(3, true, 5'000, true)}}};
   }
 
   // A minute later, with all nodes up and this one leading.
@@ -89,7 +87,7 @@ class MembershipManagerTest : public testing::Test {
       tell(state_->table(), summary, now_);
     }
     state_->tick(now_);
-    membership_manager_->tick(now_);
+    membership_manager_->tick(membership_facts(status_, *state_, now_), now_);
     loop_.restart();
     loop_.run();
   }
@@ -100,6 +98,7 @@ class MembershipManagerTest : public testing::Test {
   asio::io_context loop_{1};
   Log log_{std::make_shared<spdlog::sinks::null_sink_st>(), {}};
   FakeMethods methods_;
+  Json status_;  // of raft.status
   std::unique_ptr<NodeReport> report_ = std::make_unique<NodeReport>();
   std::unique_ptr<host::ApplicationsReport> applications_ =
       std::make_unique<host::ApplicationsReport>();
@@ -140,11 +139,11 @@ TEST_F(MembershipManagerTest, NamesNoNodeThatIsAboutToBeAddedAutomatically) {
   config_.consensus.membership = MembershipMode::kAutomatic;
   start();
   EXPECT_TRUE(state_->known().member_gaps.empty());
-  methods_.status["learners"] = Json::array({4});
-  methods_.status["members"].push_back(member(4, false, 100, true));
-  EXPECT_EQ(membership_facts(methods_.status, *state_, now_).caught_up, 0U);
-  methods_.status["members"][3] = member(4, false, 4'990, true);
-  EXPECT_EQ(membership_facts(methods_.status, *state_, now_).caught_up, bits({kFour}));
+  status_["learners"] = Json::array({4});
+  status_["members"].push_back(member(4, false, 100, true));
+  EXPECT_EQ(membership_facts(status_, *state_, now_).caught_up, 0U);
+  status_["members"][3] = member(4, false, 4'990, true);
+  EXPECT_EQ(membership_facts(status_, *state_, now_).caught_up, bits({kFour}));
 }
 
 TEST_F(MembershipManagerTest, HandsLeadershipToThePreferredZoneNowAndThen) {

@@ -163,6 +163,20 @@ class VoterIssuers : public ::testing::Test {
   TemporaryDirectory root_;
 };
 
+TEST_F(VoterIssuers, CertificatesOfALostClusterUseUpNoNodeIds) {
+  const Identity second = authority(1).issue(uri(2)).value();
+  const auto marks_under = [&](const std::string& signer) {
+    const std::string mark = issued_mark(second.certificate.get());
+    const IssuedFact fact{
+        .mark = mark, .signer = signer, .serial = "01", .uri = uri(2), .ends = now_text()};
+    const TrustFacts facts = {fact.as_fact(), {valid_fact(mark), ""}};
+    return Issuers::read(own(1), std::make_shared<const TrustFacts>(facts))->issued_to(id(2));
+  };
+  EXPECT_EQ(marks_under(key_id_of(authority(1).certificate())).size(), 1U);
+  ASSERT_TRUE(AuthorityFolder::open_or_make(folder(9), test::kCluster, id(1)).ok());
+  EXPECT_EQ(marks_under(key_id_of(AuthorityFolder::open(folder(9))->certificate())).size(), 0U);
+}
+
 TEST_F(VoterIssuers, ARevokedIssuerAdmitsNobodyAndItsEarlierNodesStay) {
   grow();
   const AuthorityFolder stolen = authority(1);
