@@ -51,6 +51,7 @@ class Figure:
     ratio_max: float = 0  # a higher ratio misses the goal too; 0: none does
     note: str = ""
     rounds_max: int = 0  # for samples that take long; 0: as many as asked for
+    needs_peer: bool = True  # False: ours is measured even if the peer is not installed
     measure_limit: typing.Callable[["Context"], str] | None = None  # appended to `limit`
 
 
@@ -187,7 +188,11 @@ def measure(figure: Figure, context: Context, rounds: int) -> Json:
             except Failed as reason:
                 problems.append(str(reason))
                 if isinstance(reason, NotInstalled):
-                    return row | {"note": str(reason), "skipped": True}
+                    if figure.needs_peer:
+                        return row | {"note": str(reason), "skipped": True}
+                    row["skipped"] = True
+    if problems_of_ours:  # a missing peer does not excuse them
+        row.pop("skipped", None)
     notes = [*problems_of_ours, *problems_of_baseline, context.notes.get(figure.name),
              context.baseline_notes.get(figure.name), figure.note]
     if figure.value_to_reach:

@@ -43,11 +43,12 @@ def open_cluster(context: Context, *programs: str) -> TemporaryCluster:
     return TemporaryCluster(context.build_dir)
 
 
-def certified(cluster: TemporaryCluster, nodes: int = 2) -> typing.Callable[[int], Json]:
+def certified(cluster: TemporaryCluster, nodes: int = 2,
+              name: str = "perf") -> typing.Callable[[int], Json]:
     """Makes certificates. Returns the keys that a node's configuration needs."""
-    programs.run(programs.make_certificates(cluster.build, cluster.path("tls"), nodes, "perf"),
+    programs.run(programs.make_certificates(cluster.build, cluster.path("tls"), nodes, name),
                  "no certificates", f"free some space in {cluster.directory}")
-    return lambda node: {"cluster": {"name": "perf"},
+    return lambda node: {"cluster": {"name": name},
                          "security": {"tls": {"directory": cluster.path(f"tls/node-{node}")}}}
 
 

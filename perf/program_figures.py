@@ -2,6 +2,7 @@
 import dataclasses
 import typing
 
+import commands
 import measure
 import node_pair
 import puts
@@ -72,6 +73,17 @@ def headline(name: str, size: int, ours: System) -> Figure:
                   lambda _: HEADLINE_P99_NS, 1)
 
 
+def replicated(name: str, load: commands.Load, goal: float = 0) -> Figure:
+    name, is_rate = f"program.{name}", load.key == "per_s"
+    return Figure(
+        name=name, unit="commands/s" if is_rate else "ns", higher_is_better=is_rate,
+        ours=commands.sampler(name, True, load), baseline=commands.sampler(name, False, load),
+        baseline_name="Aeron Cluster, not encrypted", needs_peer=False, to_reach=goal,
+        medium=f"three members, udp ports on loopback, {'' if load.is_encrypted else 'not '}"
+               f"encrypted; {load.window:,} in flight",
+        limit="two CPUs and one disk for all", note="two CPUs handicap Aeron's many threads")
+
+
 FIGURES = [
     compared("udp.64B", stream(64), UDP, ZEROMQ),
     compared("udp.1024B", stream(1024), UDP, ZEROMQ),
@@ -98,4 +110,10 @@ FIGURES = [
         baseline=puts.sampler("program.put.256B", False), baseline_name="etcd, not encrypted",
         medium=f"{DEPLOYED.name}, encrypted; {puts.IN_FLIGHT} puts in flight",
         limit="two CPUs and one disk for all", rounds_max=3),
+    replicated("ordered.32B", commands.Load(32, 16_384), 3),
+    replicated("ordered.256B", commands.Load(256, 16_384), 2),
+    replicated("ordered.32B.window", commands.Load(32, 1024), 2),
+    replicated("ordered.32B.encrypted", commands.Load(32, 16_384, is_encrypted=True)),
+    replicated("ordered.trip", commands.Load(32, 1, "p50_ns"), 1.1),
+    replicated("topic.32B", commands.Load(32, 16_384, program="commands_topic"), 2),
 ]

@@ -16,7 +16,6 @@ import user_programs
 from measure import Context
 
 from local_cluster.deployment import Deployment
-from local_cluster.programs import CLI
 from local_cluster.waiting import until
 
 IN_FLIGHT, VALUE_BYTES = 768, 256
@@ -29,8 +28,7 @@ Store = tuple[str, str, list[int], int]
 def ringroad(context: Context) -> typing.Iterator[Store]:
     with topologies.deployed(context) as topology:
         cluster = topology.cluster
-        leader = until(lambda: cluster.run(cluster.program(CLI), "raft", "status", "--json",
-                                           "--node", 1).json().get("leader_id"), 60, "a leader")
+        leader = topologies.leader_of(cluster)
         deployment = Deployment.at(cluster.path("deployment"))
         dataplane = deployment.process(f"node-{leader}-dataplane")
         if dataplane is None:

@@ -20,7 +20,7 @@ from local_cluster import node_files, programs
 from local_cluster.deployment import Deployment
 from local_cluster.programs import CLI, CONTROL, DATAPLANE
 from local_cluster.temporary_cluster import TemporaryCluster
-from local_cluster.waiting import Failed
+from local_cluster.waiting import Failed, until
 
 NODES = (1, 2)
 FIRST_HOST = "10.77.0.1"
@@ -146,6 +146,12 @@ def deployed(context: Context) -> typing.Iterator[Topology]:
         sides[0].pids = [process.pid for process in map(deployment.process, [*names, "fabric"])
                          if process]
         yield Topology(cluster, "over_ringroad", sides, may_pin=False)
+
+
+def leader_of(cluster: TemporaryCluster) -> int:
+    """Waits until the first node knows a leader."""
+    return int(until(lambda: cluster.run(cluster.program(CLI), "raft", "status", "--json",
+                                         "--node", 1).json().get("leader_id"), 60, "a leader"))
 
 
 _TUNINGS: dict[str, typing.Sequence[tuple[object, ...]]] = {

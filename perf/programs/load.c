@@ -21,18 +21,18 @@ void die(const char* what, const char* why) {
 }
 
 struct Options read_options(int argc, char** argv) {
-  static const struct option kKnown[] = {{"address", 1, NULL, 'a'},     {"peer", 1, NULL, 'n'},
-                                         {"size", 1, NULL, 'b'},        {"size-max", 1, NULL, 'm'},
-                                         {"seconds", 1, NULL, 's'},     {"warmup", 1, NULL, 'u'},
-                                         {"rate", 1, NULL, 'r'},        {"window", 1, NULL, 'w'},
-                                         {"poll", 0, NULL, 'p'},        {"pid", 1, NULL, 'i'},
-                                         {"pair", 1, NULL, 't'},        {"batch", 1, NULL, 'c'},
-                                         {"first-trips", 1, NULL, 'f'}, {0}};
+  static const struct option kKnown[] = {
+      {"address", 1, NULL, 'a'},     {"peer", 1, NULL, 'n'},     {"size", 1, NULL, 'b'},
+      {"size-max", 1, NULL, 'm'},    {"seconds", 1, NULL, 's'},  {"warmup", 1, NULL, 'u'},
+      {"rate", 1, NULL, 'r'},        {"window", 1, NULL, 'w'},   {"poll", 0, NULL, 'p'},
+      {"pid", 1, NULL, 'i'},         {"pair", 1, NULL, 't'},     {"batch", 1, NULL, 'c'},
+      {"first-trips", 1, NULL, 'f'}, {"counters", 1, NULL, 'o'}, {0}};
   struct Options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
   bool is_wrong = false;
   for (int key; (key = getopt_long(argc, argv, "", kKnown, NULL)) != -1;) {
     const double number = optarg == NULL ? 0 : strtod(optarg, NULL);
     if (key == 'a') options.address = optarg;
+    if (key == 'o') options.counters = optarg;
     if (key == 'n') options.peer = (uint32_t)number;
     if (key == 't') options.pair = (uint32_t)number;
     if (key == 'b') options.size = (size_t)number;
@@ -52,9 +52,9 @@ struct Options read_options(int argc, char** argv) {
       options.size % 32 != 0 || options.size_max % 32 != 0 || options.size_max > 16384 ||
       (options.batch_bytes != 0 && options.batch_bytes < options.size_max)) {
     die("usage",
-        "source|sink|ping|pong|put --address A [--peer NODE] [--size 32,64,...,16384] "
+        "source|sink|ping|pong|put|submit|read --address A [--peer NODE] [--size 32,64,...,16384] "
         "[--size-max BYTES] [--seconds S] [--warmup S] [--rate N] [--window N] [--poll] [--pair N] "
-        "[--batch BYTES] [--first-trips N] [--pid PID]...");
+        "[--batch BYTES] [--first-trips N] [--counters FILE] [--pid PID]...");
   }
   options.role = argv[optind];
   return options;

@@ -10,11 +10,12 @@ enum { kPidsMax = 32 };
 
 struct Options {
   const char* role;
-  const char* address; /* a node's configuration, or HOST:PORT */
-  uint32_t peer;       /* a node id */
-  uint32_t pair;       /* tells apart programs that share their nodes */
-  size_t size;         /* of a message: a multiple of 32 bytes */
-  size_t size_max;     /* if larger, sizes vary from `size` to this; never smaller */
+  const char* address;  /* a node's configuration, or HOST:PORT */
+  const char* counters; /* a file in which readers count their commands */
+  uint32_t peer;        /* a node id */
+  uint32_t pair;        /* tells apart programs that share their nodes */
+  size_t size;          /* of a message: a multiple of 32 bytes */
+  size_t size_max;      /* if larger, sizes vary from `size` to this; never smaller */
   double seconds, warmup_seconds;
   double rate;                   /* messages a second; 0: as many as it can */
   uint32_t window;               /* writes in flight, or ZeroMQ's high-water mark */

@@ -18,6 +18,8 @@ foreach name, parts : optional_peers + {
   'over_tls': ['roles.c', ['over_stream.c', 'over_tls.c'], [ssl_dep, crypto_dep]],
   'put_ringroad': ['puts.c', 'put_ringroad.c', client_dep],
   'paced_puts': ['paced_puts.c', 'put_ringroad.c', client_dep],
+  'commands_ordered': ['commands.c', 'commands_ordered.c', client_dep],
+  'commands_topic': ['commands.c', 'commands_topic.c', client_dep],
   'put_etcd': ['puts.c', 'put_etcd.c', dependency('libnghttp2')],
 }
   user_programs += executable(name, 'load.c', parts[0], parts[1], c_args: load_args,

@@ -1,20 +1,10 @@
 /* Ringroad's registry by its installed header: one handle, one thread. */
-#include <dist_registry.h>
-
 #include "perf/programs/puts.h"
+#include "perf/programs/registry.h"
 
 static dist_registry_t* registry;
 
-static void must(dist_registry_error_t error) {
-  if (error != DIST_REGISTRY_OK) die("ringroad", dist_registry_strerror(error));
-}
-
-void open_store(const struct Options* options) {
-  if (dist_registry_open(&(dist_net_options_t){.config_file = options->address}, &registry) !=
-      DIST_NET_SUCCESS) {
-    die("ringroad", dist_net_last_error());
-  }
-}
+void open_store(const struct Options* options) { registry = open_registry(options); }
 
 void start_put(uint32_t slot, const char* key, const void* value, size_t size) {
   must(dist_registry_put_async(registry, key, kKeyBytes, value, size, 0, 30000, slot));

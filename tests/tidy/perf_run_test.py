@@ -77,6 +77,20 @@ def test_missing_program():
     assert "not built: absent" in row["note"], row["note"]
 
 
+def test_missing_peer() -> None:
+    """Without its optional peer a row is skipped. If ours is measured even so, it can fail."""
+    def absent(_: measure.Context) -> float:
+        raise measure.NotInstalled("no peer")
+
+    context = measure.Context("nowhere", [0, 1])
+    row = measure.measure(figure(lambda _: 7.0, absent), context, 3)
+    assert row["skipped"] and row["value"] is None, row
+    row = measure.measure(figure(lambda _: 7.0, absent, needs_peer=False), context, 3)
+    assert row["skipped"] and (row["value"], row["samples"], row["note"]) == (7, 3, "no peer"), row
+    row = measure.measure(figure(measure.program("absent"), absent, needs_peer=False), context, 3)
+    assert "skipped" not in row and "not built" in row["note"], row
+
+
 def test_program_result():
     """A program's last line is read, its options are filled in, its value is scaled."""
     with built('echo noise; echo "{\\"value\\": $2}"\n') as folder:

@@ -36,5 +36,14 @@ def test_the_load_on_several_lcores_is_measured(scene):
     assert local["ratio"] > 0, local
 
 
+def test_commands_reach_a_reader_on_each_member_without_aeron_installed(scene) -> None:
+    run = scene.start("perf", "env", "AERON_CLASSPATH=", sys.executable, f"{harness.TREE}/perf/run",
+                      "--json", "--build-dir", scene.build, "--rounds", 1, "--only",
+                      "program.ordered.trip,program.topic.32B")
+    assert run.finish(240) == 0, run.text()
+    for row in json.loads("".join(run.out)):
+        assert row["value"] > 0 and "Aeron Cluster was not found" in row["note"], row
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])
