@@ -395,6 +395,7 @@ dist_agent_error_t listen(Agent& agent, SourceOut source);
 // ordered_log.cc
 dist_agent_error_t follow_ordered_log(Agent& agent, const dist_agent_follow_t& how, Nanos deadline,
                                       SourceOut source);
+dist_agent_error_t limit_ordered_log(Agent& agent, std::uint64_t bytes_max, Nanos deadline);
 dist_agent_error_t append_to_ordered_log(Agent& agent, std::span<const dist_agent_bytes_t> events,
                                          Nanos deadline, dist_agent_written_t& written);
 
@@ -426,6 +427,7 @@ dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source
 // `receipts` may be null. The posts are checked.
 dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, Source* receipts,
                         std::size_t& taken);
+dist_agent_error_t last_stored(Source& receipts, Nanos deadline, std::uint64_t& token);
 std::uint32_t audience_of(Agent& agent, std::string_view name);
 // Of the streams in [from, end). `visit` may let other callers in.
 dist_agent_error_t list_streams(Agent& agent, std::string from, const std::string& end,

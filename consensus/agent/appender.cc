@@ -95,6 +95,13 @@ void Appenders::discard(const std::string& staged) {
             [](const RegistryEnd&) {});
 }
 
+bool Appenders::has_entries_of(const Author& author) const {
+  return std::ranges::any_of(appenders_, [&](const auto& one) {
+    return std::ranges::any_of(one.second->batches_,
+                               [&](const auto& batch) { return batch.author.get() == &author; });
+  });
+}
+
 // ---- one appender ----
 
 Appender::Appender(Appenders& all, std::string stream)
@@ -117,9 +124,9 @@ void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
   const bool is_large = !all_.fits(body_bytes + terms.counted()) && body_bytes > 0;
   const Batch* const last = batches_.empty() ? nullptr : &batches_.back();
   const bool joins = last != nullptr && last->state == State::kWaiting && last->author == author &&
-                     last->kind == kind && last->has_terms == has_terms && last->position == 0 &&
-                     last->large.empty() && last->staged.empty() && draft.position == 0 &&
-                     !is_large && last->tokens.size() < machine::kScanMax &&
+                     !last->has_failed && last->kind == kind && last->has_terms == has_terms &&
+                     last->position == 0 && last->large.empty() && last->staged.empty() &&
+                     draft.position == 0 && !is_large && last->tokens.size() < machine::kScanMax &&
                      last->entries.size() + bytes <= all_.line_.value_bytes_max();
   if (!joins) {
     batches_.push_back({.author = author,
@@ -153,13 +160,13 @@ void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
 
 void Appender::go_on() {
   const auto kept = shared_from_this();
-  if (is_resting_ || is_broken_) return;
+  if (is_resting_ || is_broken_ || settling_ > 0) return;
   all_.line_.forget(std::exchange(space_wait_, 0));  // new entries may be smaller, or due sooner
   for (At at = batches_.begin(); at != batches_.end() && under_way_ < window_;) {
     if (at->state == State::kStaging) return stage_ahead(at);
     if (at->state != State::kWaiting) {
       ++at;
-    } else if (at->author->has_given_up) {
+    } else if (at->is_given_up()) {
       at = end(at, 0, DIST_AGENT_INTERRUPTED, {});
     } else if (must_declare_) {
       return declare();
@@ -195,20 +202,65 @@ void Appender::send(At batch) {
                    .revision = machine::Revision{batch->position},
                    .position = machine::LogPosition{row_entries_},
                    .after = row_},
-       .flags = goes_on ? host::kGoesOn : std::uint8_t{0}},
+       .flags = goes_on ? host::kGoesOn : std::uint8_t{0},
+       .keeps_open = true},
       [appender = shared_from_this(), batch](const RegistryEnd& ended) {
-        batch->reply = Reply::of(ended);
-        batch->state = State::kEnded;
-        // The first entry is fine, so the request before had used up its work.
-        if (const std::size_t count = batch->written_before;
-            count > 0 && batch->reply.ok() && batch->reply.answer().count > 0) {
-          appender->entries_max_ = count - count / 8;
-          appender->entries_max_until_ = appender->all_.line_.now() + kEntriesMaxAge;
-        }
-        appender->on_ended();
+        appender->on_reply(batch, ended);
       },
       batch->deadline - all_.line_.now());
   row_entries_ += batch->tokens.size();
+}
+
+void Appender::on_reply(At batch, const RegistryEnd& ended) {
+  batch->reply = Reply::of(ended);
+  if (ended.open) {
+    const auto error = batch->reply.fail(stream_words(stream_));
+    if (settling_++ == 0) watch_deadlines();
+    fail_from(batch, error, std::string(last_error()));
+    all_.line_.ask({.settles = ended.open},
+                   [appender = shared_from_this(), batch](const RegistryEnd& settled) {
+                     --appender->settling_;
+                     appender->on_reply(batch, settled);
+                   });
+    return;
+  }
+  batch->state = State::kEnded;
+  batch->author->is_last_unknown |= ended.error == DIST_REGISTRY_SESSION_UNKNOWN;
+  // The first entry is fine, so the request before had used up its work.
+  if (const std::size_t count = batch->written_before;
+      count > 0 && batch->reply.ok() && batch->reply.answer().count > 0) {
+    entries_max_ = count - count / 8;
+    entries_max_until_ = all_.line_.now() + kEntriesMaxAge;
+  }
+  on_ended();
+}
+
+// Nothing is sent meanwhile, so no reply would end what waits.
+void Appender::watch_deadlines() {
+  all_.line_.later(kFullPauseMax, [appender = shared_from_this()] {
+    if (appender->settling_ == 0) return;
+    appender->drop_overdue();
+    appender->watch_deadlines();
+  });
+}
+
+void Appender::tell(const Batch& batch, const Written& written) {
+  if (written.error == DIST_AGENT_OK) {
+    batch.author->last_stored = written.tokens.back();
+    batch.author->is_last_unknown = false;
+  }
+  if (!batch.is_given_up()) batch.author->on_written(written);
+}
+
+// The batches stay in the list, and go when their turn comes.
+void Appender::fail_from(At batch, dist_agent_error_t error, const std::string& why) {
+  const std::shared_ptr<Author> author = batch->author;
+  for (; batch != batches_.end(); ++batch) {
+    if (batch->author != author || batch->has_failed) continue;
+    author->unwritten_bytes -= std::exchange(batch->counted_bytes, 0);
+    tell(*batch, {.tokens = batch->tokens, .error = error, .why = why, .stopped_stream = stream_});
+    batch->has_failed = true;
+  }
 }
 
 void Appender::stage(At batch) {
@@ -252,14 +304,19 @@ void Appender::declare() {
 
 Appender::At Appender::end(At batch, std::uint64_t first, dist_agent_error_t error,
                            std::string_view why) {
+  const bool has_waited =
+      error == DIST_AGENT_FULL &&
+      batch->reply.answer().value == static_cast<std::uint64_t>(machine::WhenFull::kWait);
+  if (!batch->has_failed &&
+      (error == DIST_AGENT_TIMEOUT || error == DIST_AGENT_UNAVAILABLE || has_waited)) {
+    fail_from(batch, error, std::string(why));
+  }
   const Batch ended = std::move(*batch);
   const At next = batches_.erase(batch);
   const bool is_duplicate = error == DIST_AGENT_OK && ended.reply.answer().count == 0;
   if ((error != DIST_AGENT_OK || is_duplicate) && !ended.staged.empty()) all_.discard(ended.staged);
   ended.author->unwritten_bytes -= ended.counted_bytes;
-  if (!ended.author->has_given_up)
-    ended.author->on_written(
-        {ended.tokens, first, error, why, is_duplicate, rejection_in(ended.reply.answer())});
+  tell(ended, {ended.tokens, first, error, why, is_duplicate, rejection_in(ended.reply.answer())});
   return next;
 }
 
@@ -327,7 +384,8 @@ Appender::At Appender::split(At batch, std::size_t entries_max) {
       part = batches_.insert(batch, {.author = batch->author,
                                      .deadline = batch->deadline,
                                      .kind = batch->kind,
-                                     .has_terms = true});
+                                     .has_terms = true,
+                                     .has_failed = batch->has_failed});
     }
     if (count == 0) first = part;
     part->tokens.push_back(batch->tokens[count++]);
@@ -346,11 +404,9 @@ void Appender::remove_written(Batch& batch, const machine::Answer& answer) {
     bytes = entry.payload.data() + entry.payload.size() - batch.entries.data();
     return ++count < answer.count;
   });
-  if (!batch.author->has_given_up) {
-    batch.author->on_written({.tokens = std::span(batch.tokens).first(count),
-                              .first = answer.value,
-                              .is_duplicate = answer.count == 0});
-  }
+  tell(batch, {.tokens = std::span(batch.tokens).first(count),
+               .first = answer.value,
+               .is_duplicate = answer.count == 0});
   batch.tokens.erase(batch.tokens.begin(), batch.tokens.begin() + count);
   batch.entries.erase(batch.entries.begin(), batch.entries.begin() + bytes);
 }
@@ -362,6 +418,7 @@ bool Appender::is_again(Batch& batch) {
     remove_written(batch, answer);
     return true;
   }
+  if (batch.has_failed) return false;
   if (answer.status == Status::kStale) return true;
   if (answer.status == Status::kNotFound && !is_of(stream_, DIST_AGENT_TOPIC)) {
     return must_declare_ = true;
@@ -387,7 +444,7 @@ void Appender::await_space() {
   Nanos time = Line::kPatience;
   for (const Batch& batch : batches_) {
     const Nanos left = batch.deadline - kFullPauseMax * 2 - line.now();
-    time = std::min(time, batch.author->has_given_up ? Nanos{} : left);
+    time = std::min(time, batch.is_given_up() ? Nanos{} : left);
   }
   if (time <= Nanos{} || batches_.empty()) return go_on();
   space_wait_ = line.ask(

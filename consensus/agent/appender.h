@@ -1,6 +1,9 @@
 // What an agent appends to one stream, in order. Entries gather in requests, and several of these
 // are under way at a time. They form a row: the cluster applies one only behind all before it.
 // After a refusal the appender waits for the others, and begins a new row.
+//
+// When an entry runs out of time, its author's later ones fail too, so none is stored behind a
+// hole. A new row begins only when the cluster has said what became of those that were sent.
 #pragma once
 
 #include <list>
@@ -19,6 +22,7 @@ struct Written {
   std::string_view why = {};
   bool is_duplicate = false;  // by its key; `first` is the earlier job's id, or event's position
   machine::Rejection rejection = machine::Rejection::kNone;  // `first` is then the answer's value
+  std::string_view stopped_stream = {};  // not empty: the author's later entries there fail too
 };
 
 // Who is told of entries.
@@ -26,6 +30,9 @@ struct Author {
   std::function<void(const Written&)> on_written;
   std::size_t unwritten_bytes = 0;
   bool has_given_up = false;  // is told no more, and what waits is not sent
+  // The token of its latest stored entry, even if it was told that this had timed out.
+  std::optional<std::uint64_t> last_stored = {};
+  bool is_last_unknown = false;
 };
 
 struct WriteOptions {
@@ -71,6 +78,9 @@ class Appender final : public std::enable_shared_from_this<Appender> {
     std::size_t counted_bytes = 0;
     std::size_t written_before = 0;  // by the request that has left these entries
     Reply reply = {};
+    bool has_failed = false;  // as its author was told; it may still be in flight
+
+    bool is_given_up() const { return has_failed || author->has_given_up; }
   };
   using At = std::list<Batch>::iterator;
 
@@ -78,7 +88,11 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   void stage(At batch);
   void stage_ahead(At batch);
   void declare();
+  void on_reply(At batch, const RegistryEnd& ended);
   void on_ended();
+  static void tell(const Batch& batch, const Written& written);
+  void fail_from(At batch, dist_agent_error_t error, const std::string& why);
+  void watch_deadlines();
   bool is_again(Batch& batch);
   void await_space();
   At end(At batch, std::uint64_t first, dist_agent_error_t error, std::string_view why);
@@ -93,6 +107,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   std::list<Batch> batches_;
   std::uint64_t row_ = 0, row_entries_ = 0;
   std::size_t under_way_ = 0, window_;
+  std::size_t settling_ = 0;  // of those, the ones that have timed out
   bool must_declare_, is_resting_ = false, is_broken_ = false;
   Nanos pause_;
   std::uint64_t space_wait_ = 0;  // the tag of a wait for a change of the full stream
@@ -118,6 +133,8 @@ class Appenders {
   void stage(Bytes bytes, Nanos deadline, OnStaged on_staged, std::string name = {});
   // Removes staged bytes that no entry will take over.
   void discard(const std::string& staged);
+  // Whether an entry of that author may still be stored.
+  bool has_entries_of(const Author& author) const;
   void clear() { appenders_.clear(); }
 
  private:

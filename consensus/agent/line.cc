@@ -242,8 +242,9 @@ std::uint64_t Line::ask(const RegistryQuestion& question, OnEnd on_end, Nanos pa
   const Nanos now = this->now();
   const bool is_of_registry = question.verb == host::RegistryVerb::kAsk;
   const bool writes = is_of_registry && !machine::is_query(question.request.kind);
-  Asked& asked = asked_[++last_tag_] = {std::move(on_end), (question.flags & host::kWaits) != 0,
-                                        writes ? now : kNever, is_of_registry};
+  const bool waits = (question.flags & host::kWaits) != 0 || question.settles;
+  Asked& asked = asked_[++last_tag_] = {std::move(on_end), waits, writes && !waits ? now : kNever,
+                                        is_of_registry};
   asked.slot = client_.ask(question, last_tag_, now + std::max(patience, Nanos{}));
   on_request(now);
   return last_tag_;

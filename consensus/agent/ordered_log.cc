@@ -1,5 +1,5 @@
-// The ordered log of dist_net_propose(), as the topic with a reserved name. It is no stream of
-// consensus/stream: the Byzantine mode has it, too.
+// The ordered log of dist_net_propose(), as the topic with a reserved name. It has requests of its
+// own, since the Byzantine mode has it too, but no streams.
 #include <algorithm>
 #include <utility>
 
@@ -75,6 +75,18 @@ dist_agent_error_t follow_ordered_log(Agent& agent, const dist_agent_follow_t& h
   agent.sources.insert(source = follower);
   follower->read();
   return DIST_AGENT_OK;
+}
+
+dist_agent_error_t limit_ordered_log(Agent& agent, std::uint64_t bytes_max, Nanos deadline) {
+  const std::string stream(machine::kOrderedLogStream);
+  Buffer value;
+  RegistryQuestion question = declaration(stream, {.bytes_max = bytes_max}, false, value);
+  question.request.kind = Kind::kConfigure;
+  question.request.limit = machine::kSetsBytes;
+  Reply reply = agent.line().ask(question, deadline);
+  // The previous level does not know that stream.
+  if (reply.error == DIST_REGISTRY_NOT_FOUND) reply.error = DIST_REGISTRY_UNSUPPORTED;
+  return reply.ok() ? DIST_AGENT_OK : reply.fail("the ordered log");
 }
 
 dist_agent_error_t append_to_ordered_log(Agent& agent, std::span<const dist_agent_bytes_t> events,

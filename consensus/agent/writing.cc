@@ -164,8 +164,33 @@ class Receipts final : public Source {
   const std::shared_ptr<Author>& author() const { return author_; }
   Nanos patience() const { return patience_; }
 
+  // Until the program has read that a stream's posts have stopped, further ones fail as well.
+  bool fails_at_once(std::string_view stream, std::uint64_t token) {
+    const auto stop = stops_.empty() ? stops_.end() : stops_.find(stream);
+    if (stop == stops_.end()) return false;
+    tell({.tokens = {&token, 1}, .error = stop->second.error, .why = stop->second.why});
+    return true;
+  }
+
  private:
+  struct Stop {
+    std::uint64_t receipt = 0;  // how many came before it
+    dist_agent_error_t error = DIST_AGENT_OK;
+    std::string why;
+  };
+
+  void on_taken() override {
+    ++taken_;
+    if (!stops_.empty())
+      std::erase_if(stops_, [this](const auto& one) { return one.second.receipt < taken_; });
+  }
+
   void tell(const Written& written) {
+    if (!written.stopped_stream.empty()) {
+      stops_.try_emplace(std::string(written.stopped_stream), told_, written.error,
+                         std::string(written.why));
+    }
+    told_ += written.tokens.size();
     std::uint64_t position = written.first;
     for (const std::uint64_t token : written.tokens) {
       auto receipt = agent().make_message(DIST_AGENT_RECEIPT, "", "", bytes_in(written.why));
@@ -178,6 +203,8 @@ class Receipts final : public Source {
 
   const Nanos patience_;
   const std::shared_ptr<Author> author_ = std::make_shared<Author>();
+  std::uint64_t told_ = 0, taken_ = 0;
+  std::map<std::string, Stop, std::less<>> stops_;
 };
 
 dist_agent_error_t append_to_topic(Agent& agent, const std::string& topic,
@@ -343,7 +370,7 @@ dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source
 
 dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, Source* source,
                         std::size_t& taken) {
-  const auto* const receipts = dynamic_cast<Receipts*>(source);
+  auto* const receipts = dynamic_cast<Receipts*>(source);
   const Nanos now = agent.line().now();
   Entry head = agent.new_entry();
   std::set<std::shared_ptr<Appender>> appenders;
@@ -360,8 +387,8 @@ dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, 
       error = fail(DIST_AGENT_INVALID_ARGUMENT, "`receipts` is not from dist_agent_receipts()");
     } else if (!receipts->has_room()) {
       error = fail(DIST_AGENT_FULL, "32 MiB of posts are not kept yet, or receipts not read");
-    } else {
-      const std::string stream = stream_name(one.kind, one.name);
+    } else if (const std::string stream = stream_name(one.kind, one.name);
+               !receipts->fails_at_once(stream, one.token)) {
       head.id = one.kind == DIST_AGENT_TOPIC ? 0 : agent.take_job_ids(stream, 1);
       const auto appender = agent.appenders().of(stream);
       appender->add(receipts->author(), {head, headers, data, one.token,
@@ -377,6 +404,27 @@ dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, 
   for (const auto& appender : appenders) appender->go_on();
   (void)agent.live().flush();
   return error;
+}
+
+dist_agent_error_t last_stored(Source& source, Nanos deadline, std::uint64_t& token) {
+  constexpr Nanos kLookInterval = milliseconds(2);
+  const auto* const receipts = dynamic_cast<Receipts*>(&source);
+  if (receipts == nullptr)
+    return fail(DIST_AGENT_INVALID_ARGUMENT, "`receipts` is not from dist_agent_receipts()");
+  Line& line = source.agent().line();
+  const std::shared_ptr<const Author> author = receipts->author();
+  while (source.agent().appenders().has_entries_of(*author)) {
+    if (line.now() >= deadline)
+      return fail(DIST_AGENT_TIMEOUT, "the cluster has not said what became of the posts");
+    if (const auto error = line.pause(kLookInterval)) return error;
+  }
+  if (author->is_last_unknown) {
+    return fail(
+        DIST_AGENT_UNAVAILABLE,
+        "the cluster no longer knows which posts it has stored; fix: read the stream's end");
+  }
+  token = author->last_stored.value_or(token);
+  return author->last_stored ? DIST_AGENT_OK : fail(DIST_AGENT_NOT_FOUND, "no post was stored");
 }
 
 std::uint32_t audience_of(Agent& agent, std::string_view name) {

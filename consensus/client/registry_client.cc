@@ -28,6 +28,7 @@ constexpr Nanos kNewsPatience = seconds(5);
 // and for a reason that says nothing.
 constexpr Nanos kPause = milliseconds(5);
 constexpr std::uint8_t kDoublingsMax = 3;
+constexpr Nanos kSettleDeadline = machine::kClockMax;
 
 // Of a buffer that is kept for the next call.
 constexpr std::size_t kKeptBytesMax = 66 * 1024;
@@ -36,17 +37,10 @@ constexpr std::size_t kKeptBytesMax = 66 * 1024;
 constexpr int kTokenPartBits = 24;
 constexpr std::uint32_t kTokenPartMask = (1U << kTokenPartBits) - 1;
 
-// Refuses byte strings that are none, and those that the encoding of a request has no place for.
-dist_registry_error_t check(const machine::Request& request) {
-  static_assert(machine::kPayloadBytesMax == machine::kValueBytesMax);
-  for (const auto& [bytes, most] : {std::pair{request.key, machine::kKeyBytesMax},
-                                    std::pair{request.end, machine::kKeyBytesMax},
-                                    std::pair{request.value, machine::kValueBytesMax},
-                                    std::pair{request.expected, machine::kValueBytesMax}}) {
-    if (bytes.data() == nullptr && !bytes.empty()) return DIST_REGISTRY_INVALID_ARGUMENT;
-    if (bytes.size() > most) return DIST_REGISTRY_TOO_LARGE;
-  }
-  return DIST_REGISTRY_OK;
+// Behind the space for a header.
+void encode(const machine::Request& request, std::vector<std::byte>& bytes) {
+  bytes.resize(sizeof(host::RegistryRequestHeader) + machine::encoded_bytes(request));
+  machine::encode(request, std::span(bytes).subspan(sizeof(host::RegistryRequestHeader)));
 }
 
 // Other commands may be done twice.
@@ -78,6 +72,23 @@ bool ran_out_of_time(dist_registry_error_t error) {
 
 RegistryClient::Place RegistryClient::ask(const RegistryQuestion& question, std::uint64_t tag,
                                           Nanos deadline) {
+  if (const std::optional<OpenWrite>& write = question.settles) {
+    // A command without an effect takes the write's number, unless the write has had it first.
+    const Place place = begin({.request = {.kind = Kind::kRevokeLease}}, tag, kSettleDeadline);
+    Call& call = calls_[place];
+    call.settles = call.may_be_done = true;
+    call.chain = write->is_of_chain ? ChainLink::kNext : ChainLink::kNone;
+    call.session = write->session;
+    call.number = write->number;
+    encode({.kind = Kind::kRevokeLease,
+            .session = write->session,
+            .number = machine::RequestNumber{write->number},
+            .answered = machine::RequestNumber{write->session == session_ ? answered_ : 0}},
+           call.bytes);
+    queue(place);
+    return place;
+  }
+  if (question.chain == ChainLink::kFirst) end_chain();
   const Place place = begin(question, tag, deadline);
   submit(place, question);
   return place;
@@ -90,24 +101,21 @@ inline void RegistryClient::submit(Place place, const RegistryQuestion& question
     std::ranges::copy(question.body, call.body().begin());
     return queue(place);
   }
-  if (const auto fault = check(question.request); fault != DIST_REGISTRY_OK) {
+  if (const auto fault = check_sizes(question.request); fault != DIST_REGISTRY_OK) {
     return end(place, fault);
   }
-  const auto encode = [&call](const machine::Request& request) {
-    call.bytes.resize(sizeof(host::RegistryRequestHeader) + machine::encoded_bytes(request));
-    machine::encode(request, call.body());
-  };
   if (call.kind == Kind::kOpenSession) {
     opening_ = place;
-    encode({.kind = Kind::kOpenSession, .time = kSessionTime});
+    encode({.kind = Kind::kOpenSession, .time = kSessionTime}, call.bytes);
   } else if (!needs_number(call.kind)) {
-    encode(question.request);
+    encode(question.request, call.bytes);
   } else if (unnumbered_.empty() && has_number()) {
+    if (is_chain_broken_for(call)) return end_out_of_turn(place);
     machine::Request request = question.request;
     take_number(call, request);
-    encode(request);
+    encode(request, call.bytes);
   } else {
-    encode(question.request);
+    encode(question.request, call.bytes);
     return wait_for_number(place, question.request.key);
   }
   queue(place);
@@ -130,6 +138,8 @@ inline RegistryClient::Place RegistryClient::begin(const RegistryQuestion& quest
                                            .verb = question.verb,
                                            .consistency = question.consistency,
                                            .flags = question.flags,
+                                           .chain = question.chain,
+                                           .keeps_open = question.keeps_open,
                                            .deadline = deadline,
                                            .end = {.tag = tag, .next = from}};
   return place;
@@ -158,6 +168,16 @@ void RegistryClient::forget_all() {
   for (Place place = 0; place < calls_.size(); ++place) {
     if (calls_[place].state != State::kFree) drop(place);
   }
+  // The numbers of open writes would never come back.
+  chain_.failed.clear();
+  answered_ = number_;
+  has_ended_.reset();
+}
+
+void RegistryClient::end_chain() {
+  for (const OpenWrite& write : chain_.failed) give_number_back(write);
+  chain_.failed.clear();
+  chain_.is_broken = false;
 }
 
 void RegistryClient::close_session(Nanos deadline) {
@@ -213,17 +233,34 @@ void RegistryClient::end(Place place, dist_registry_error_t error, machine::Byte
                        call.verb == RegistryVerb::kChange;
   call.end.error = error;
   call.end.body = body;
-  if (changes && call.may_be_done && says_not_done(error, body)) {
+  if (changes && call.may_be_done && !call.end.is_out_of_turn && says_not_done(error, body)) {
     call.end.error = DIST_REGISTRY_TIMED_OUT;
     call.end.body = {};
   }
   // The rest of the time was too short for another answer.
   if (error == DIST_REGISTRY_TIMED_OUT && call.is_confirmed) call.end.error = DIST_REGISTRY_OK;
-  give_number_back(call);
+  const bool is_of_chain = call.chain != ChainLink::kNone;
+  const OpenWrite write{call.session, call.number, is_of_chain};
+  const bool is_whole = call.end.error == DIST_REGISTRY_OK && !call.end.reader().answer().more;
+  chain_.is_broken |= is_of_chain && !is_whole;
+  if (call.keeps_open && call.was_sent && call.number != 0 && is_doubtful(call.end.error) &&
+      call.end.error != DIST_REGISTRY_SESSION_UNKNOWN) {
+    call.end.open = write;
+  } else if (is_of_chain && !is_whole) {
+    chain_.failed.push_back(write);
+  } else {
+    give_number_back(write);
+  }
+  call.number = 0;
   if (opening_ == place) on_opening_ended(place);
   if (call.end.tag == kNoTag) return release(place);
   enter(place, State::kEnded, kNever);
   ended_.push_back(place);
+}
+
+void RegistryClient::end_out_of_turn(Place place, dist_registry_error_t error) {
+  calls_[place].end.is_out_of_turn = true;
+  end(place, error);
 }
 
 void RegistryClient::drop(Place place) {
@@ -277,12 +314,24 @@ inline void RegistryClient::take_number(Call& call, machine::Request& request) {
   request.session = call.session = session_;
   request.number = machine::RequestNumber{call.number = ++number_};
   request.answered = machine::RequestNumber{answered_};
+  if (call.chain == ChainLink::kNone) return;
+  const bool follows = call.chain == ChainLink::kNext && chain_.latest.number > answered_;
+  request.follows = follows ? static_cast<std::uint32_t>(number_ - chain_.latest.number) : 0;
+  chain_.latest = {session_, number_};
+}
+
+inline bool RegistryClient::is_chain_broken_for(const Call& call) const {
+  return call.chain == ChainLink::kNext && (chain_.is_broken || chain_.latest.session != session_);
+}
+
+inline void RegistryClient::give_number_back(Call& call) {
+  give_number_back({call.session, std::exchange(call.number, 0)});
 }
 
 // Also of a write that was given up. The registry refuses it once it has seen a later write.
-inline void RegistryClient::give_number_back(Call& call) {
-  const std::uint64_t number = std::exchange(call.number, 0);
-  if (number == 0 || call.session != session_) return;
+inline void RegistryClient::give_number_back(const OpenWrite& write) {
+  const std::uint64_t number = write.number;
+  if (number <= answered_ || write.session != session_) return;
   has_ended_[number % kWindow] = true;
   while (has_ended_[(answered_ + 1) % kWindow]) has_ended_[++answered_ % kWindow] = false;
 }
@@ -295,6 +344,10 @@ void RegistryClient::number_writes() {
     const machine::Status status = machine::decode(call.body(), machine::kLevelKnown, request);
     if (status != machine::Status::kOk) {
       end(place, error_of(status));
+      continue;
+    }
+    if (is_chain_broken_for(call)) {
+      end_out_of_turn(place);
       continue;
     }
     take_number(call, request);
@@ -457,8 +510,10 @@ bool RegistryClient::is_due_to_restart(dist_registry_error_t error) const {
 void RegistryClient::on_refusal(Place place, dist_registry_error_t error, Nanos now,
                                 machine::Bytes body) {
   Call& call = calls_[place];
-  const bool may_pass = (options_.insists && error != DIST_REGISTRY_BAD_REQUEST) ||
-                        ran_out_of_time(error) || is_due_to_restart(error);
+  const bool may_pass =
+      ((options_.insists || call.settles) && error != DIST_REGISTRY_BAD_REQUEST) ||
+      (call.chain != ChainLink::kNone && error == DIST_REGISTRY_BUSY) || ran_out_of_time(error) ||
+      is_due_to_restart(error);
   if (!may_pass || now + kPause >= call.deadline) return end(place, error, body);
   call.may_be_done |= is_doubtful(error);
   if (error == DIST_REGISTRY_TIMED_OUT && call.doublings < kDoublingsMax) ++call.doublings;
@@ -474,10 +529,18 @@ void RegistryClient::on_answer(Place place, machine::Bytes body, Nanos now) {
   if (error == DIST_REGISTRY_SESSION_UNKNOWN && call.number != 0) {
     if (call.session == session_) session_ = {};
     // The session expired while it was idle: this write was not done under it.
+    if (!call.may_be_done && call.chain != ChainLink::kNone) return end_out_of_turn(place);
     if (!call.may_be_done && !std::exchange(call.is_renumbered, true)) {
       call.number = 0;
       return wait_for_number(place);
     }
+  } else if (call.settles && error != DIST_REGISTRY_OK) {
+    const bool is_final = answer.repeated || error == DIST_REGISTRY_LEASE_UNKNOWN;
+    return is_final ? end_out_of_turn(place) : on_refusal(place, DIST_REGISTRY_BUSY, now);
+  } else if (call.chain == ChainLink::kNext) {
+    if (answer.status == machine::Status::kStale) return end_out_of_turn(place);
+    if (error == DIST_REGISTRY_UNSUPPORTED && !call.may_be_done)
+      return end_out_of_turn(place, error);
   }
   if (error == DIST_REGISTRY_OK && call.waits_for_news()) {
     call.end.next = reader.next();

@@ -23,6 +23,7 @@
 #include <deque>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "consensus/machine/answer.h"
@@ -32,6 +33,16 @@
 
 namespace ringroad {
 
+// A write that may still take effect after its question has ended.
+struct OpenWrite {
+  machine::ClientId session;
+  std::uint64_t number = 0;
+  bool is_of_chain = false;
+};
+
+// A client has one chain of writes at a time. Each is applied only after all of the one before.
+enum class ChainLink : std::uint8_t { kNone, kFirst, kNext };
+
 // Its bytes are copied when it is asked.
 struct RegistryQuestion {
   machine::Request request = {};  // of kAsk, without session and numbers
@@ -39,6 +50,12 @@ struct RegistryQuestion {
   machine::Bytes body = {};  // of other verbs
   std::uint8_t consistency = DIST_REGISTRY_LINEARIZABLE;
   std::uint8_t flags = 0;  // host::kWaits and its kin
+  ChainLink chain = ChainLink::kNone;
+  // Its end may name an open write. The driver must then settle that.
+  bool keeps_open = false;
+  // In place of a request: ends with the answer of that write, or else makes sure that it is never
+  // applied, and ends out of turn. It has no deadline.
+  std::optional<OpenWrite> settles = {};
 };
 
 // How a question ended.
@@ -47,6 +64,10 @@ struct RegistryEnd {
   dist_registry_error_t error = DIST_REGISTRY_OK;
   machine::Bytes body = {};  // of the reply, in the driver's bytes; empty: there was none
   machine::Next next = {};   // where a question with host::kWaits goes on, also after an error
+  // The write is not applied, and never will be. It may be asked again once earlier ones have
+  // ended.
+  bool is_out_of_turn = false;
+  std::optional<OpenWrite> open = {};
 
   // Of kAsk.
   machine::AnswerReader reader() const { return machine::AnswerReader(body); }
@@ -81,6 +102,8 @@ class RegistryClient {
   // The same for one question, without a search. ask() has returned `place`.
   void forget_at(Place place, std::uint64_t tag);
   void forget_all();
+  // Call it when all questions of a chain have ended, unless all were applied in full.
+  void end_chain();
   // Gives the session back, since a cluster keeps only so many. Invariant: !is_writing().
   void close_session(Nanos deadline);
 
@@ -121,6 +144,7 @@ class RegistryClient {
   bool is_writing() const {
     return opening_ || !unnumbered_.empty() || (has_session() && answered_ != number_);
   }
+  Nanos grace() const { return options_.grace; }
   bool has_session() const { return session_ != machine::kNoClient; }
 
  private:
@@ -133,6 +157,8 @@ class RegistryClient {
     host::RegistryVerb verb = host::RegistryVerb::kAsk;
     std::uint8_t consistency = 0, flags = 0;
     std::uint8_t doublings = 0;  // of the patience
+    ChainLink chain = ChainLink::kNone;
+    bool keeps_open = false, settles = false;
     bool was_sent = false;
     bool may_be_done = false;    // by an attempt whose result is not known
     bool is_renumbered = false;  // in a second session
@@ -171,6 +197,9 @@ class RegistryClient {
   bool has_number() const { return has_session() && number_ - answered_ < kWindow; }
   void take_number(Call& call, machine::Request& request);
   void give_number_back(Call& call);
+  void give_number_back(const OpenWrite& write);
+  bool is_chain_broken_for(const Call& call) const;
+  void end_out_of_turn(Place place, dist_registry_error_t error = DIST_REGISTRY_BUSY);
   void number_writes();
   void on_opening_ended(Place opening);
 
@@ -201,7 +230,25 @@ class RegistryClient {
   std::uint64_t number_ = 0;        // of the session's last write
   std::uint64_t answered_ = 0;      // all writes up to here have ended
   std::bitset<kWindow> has_ended_;  // by number, of the writes behind `answered_`
+  struct {
+    OpenWrite latest;
+    bool is_broken = false;
+    std::vector<OpenWrite> failed;  // their numbers go back with end_chain()
+  } chain_;
 };
+
+// Refuses byte strings that are none, and those that the encoding of a request has no place for.
+inline dist_registry_error_t check_sizes(const machine::Request& request) {
+  static_assert(machine::kPayloadBytesMax == machine::kValueBytesMax);
+  for (const auto& [bytes, most] : {std::pair{request.key, machine::kKeyBytesMax},
+                                    std::pair{request.end, machine::kKeyBytesMax},
+                                    std::pair{request.value, machine::kValueBytesMax},
+                                    std::pair{request.expected, machine::kValueBytesMax}}) {
+    if (bytes.data() == nullptr && !bytes.empty()) return DIST_REGISTRY_INVALID_ARGUMENT;
+    if (bytes.size() > most) return DIST_REGISTRY_TOO_LARGE;
+  }
+  return DIST_REGISTRY_OK;
+}
 
 // Which limit a DIST_REGISTRY_NO_ROOM is about, and who uses it up. Empty for other ends.
 std::string_view reason_of(const RegistryEnd& end);

@@ -46,6 +46,10 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("close session ", request.session.value);
     case machine::Kind::kAppend:
       return absl::StrCat("append", value);
+    case machine::Kind::kPutBatch:
+      return absl::StrCat("put several keys", value);
+    case machine::Kind::kAppendBatch:
+      return absl::StrCat("append several entries", value);
     case machine::Kind::kDeclare:
       return absl::StrCat("declare stream ", key);
     case machine::Kind::kConfigure:

@@ -32,6 +32,7 @@
 //                  `more` then says that the queue of that name once had the job
 //   list jobs      jobs (job_items.h)
 //   list queues    queues (job_items.h)
+//   put batch      the version of each stored key, as positions; 0: the history has it no more
 //   await ends     ids, as positions
 //   await revocation  none; `value` is the queue's timeout in ns, and `next` the applied index
 //   await streams  streams; a removed one has only its name. `next` is the position to go on from,
@@ -55,6 +56,7 @@ struct Answer {
   //   of its last change, 0 when it is not there
   // grant lease, open session: the new one
   // keep lease, keep session: the time to live, in ns
+  // batches: `count` writes are stored, the first at this revision or position
   // append: the position; advance clock: the clock; raise level: the level
   // lease left: what is left of it at least, in ns
   // read all: the reading's number
@@ -129,7 +131,7 @@ void code(C& c, E& e) {
 template <typename C, Coded<LogItem> L>
 void code(C& c, L& l) {
   c.number(l.position.value);
-  c.template size<std::uint32_t>(l.payload, kPayloadBytesMax);
+  c.template size<std::uint32_t>(l.payload, kEntryBytesMax);
   c.zeros(4);
   c.bytes(l.payload);
 }

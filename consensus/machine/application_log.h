@@ -1,6 +1,5 @@
-// The application log: payloads of applications in the order on which the cluster agreed, numbered
-// from 1 without gaps. It keeps as many as the limits allow. A request for an older one returns the
-// last number that is gone. Payloads are opaque.
+// The entries of the ordered log that the state itself holds (ordered_log.h). It keeps as many as
+// the limits allow.
 #pragma once
 
 #include "consensus/machine/answer.h"
@@ -22,10 +21,15 @@ class ApplicationLog {
     while (entries_.size() > 1 &&
            (entries_.size() > limits.log_entries_max || bytes_ > limits.log_bytes_max ||
             memory_bytes() > memory_bytes_max)) {
+      drop_oldest(1);
+    }
+    return last();
+  }
+  void drop_oldest(std::uint64_t count) {
+    for (; count > 0 && !entries_.empty(); --count) {
       bytes_ -= kOverheadBytes + entries_.front().size();
       entries_.pop_front();
     }
-    return last();
   }
 
   LogPosition first() const { return LogPosition{entries_.first()}; }

@@ -18,6 +18,8 @@ namespace ringroad::machine {
 inline constexpr std::size_t kKeyBytesMax = 1024;
 inline constexpr std::size_t kValueBytesMax = 1024 * 1024;
 inline constexpr std::size_t kPayloadBytesMax = 1024 * 1024;
+// Of a stream's entry. Those of the ordered log have the least size before their payload.
+inline constexpr std::size_t kEntryBytesMin = 8, kEntryBytesMax = kPayloadBytesMax + kEntryBytesMin;
 // Keys that one command deletes. The rest waits for the next command, so that none blocks an lcore.
 inline constexpr std::uint32_t kDeletesMax = 1024;
 inline constexpr std::uint32_t kExpirationsMax = 1024;

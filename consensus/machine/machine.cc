@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <charconv>
 
+#include "consensus/machine/batch_items.h"
 #include "consensus/machine/key_mirror.h"
 #include "consensus/machine/renewal_item.h"
 #include "consensus/machine/routes.h"
+#include "consensus/machine/stream_names.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
 
@@ -46,6 +48,8 @@ Answer Machine::apply(Index index, Term term, Bytes payload) {
   if (!payload.empty()) {
     Request request;
     answer.status = decode(payload, state_->level, request);
+    if (answer.status == Status::kUnsupported && state_->has_batches() && needs_batches(request))
+      answer.status = decode(payload, kLevelKnown, request);
     const std::uint64_t events = state_->registry.history().events().last();
     const std::uint64_t events_bytes = state_->registry.history().memory_bytes();
     if (answer.status == Status::kOk) answer = execute(request, index, term);
@@ -125,11 +129,11 @@ Answer Machine::execute_once(const Request& request, Index index) {
       return {};
     case Kind::kRevokeLease:
       return registry.revoke(request.lease);
+    case Kind::kPutBatch:
+      return put_batch(request, index);
     case Kind::kAppend:
-      return {.value = state_->log
-                           .append(request.value, state_->limits,
-                                   state_->shares().bytes_of_part(kOrderedLogPart))
-                           .value};
+    case Kind::kAppendBatch:
+      return append_to_log(*state_, request, index);
     case Kind::kJumpRevision:
       return jump_revision(request);
     case Kind::kHoldLeases:
@@ -140,8 +144,34 @@ Answer Machine::execute_once(const Request& request, Index index) {
       return holds ? registry.put(request) : Answer{.status = Status::kCompareFailed};
     }
     default:  // execute() has dealt with all but those of streams
-      return execute_by_subject(*state_, request, index);
+      return rules().stores_ordered_log && text_in(request.key) == kOrderedLogStream
+                 ? change_ordered_stream(*state_, request, index)
+                 : execute_by_subject(*state_, request, index);
   }
+}
+
+// Each put takes the next revision.
+Answer Machine::put_batch(const Request& batch, Index index) {
+  Answer stored{.value = next(revision()).value}, latest;
+  stored.more = !for_each_write(batch, [&](const Request& put) {
+    latest = execute_once(put, index);
+    stored.count += latest.status == Status::kOk ? 1 : 0;
+    return latest.status == Status::kOk;
+  });
+  return stored.count > 0 ? stored : latest;
+}
+
+// A session remembers only the first revision.
+std::size_t Machine::describe_puts(const Answer& answer, std::span<std::byte> to) const {
+  const History& history = state_->registry.history();
+  AnswerWriter writer(to);
+  std::uint64_t at = history.first_from(Revision{answer.value});
+  for (std::uint64_t i = 0; i < answer.count; ++i) {
+    const bool is_kept =
+        at <= history.events().last() && history.events().at(at).revision.value == answer.value + i;
+    RR_CHECK(writer.add(PositionItem{is_kept ? history.events().at(at++).version : 0}));
+  }
+  return writer.finish(Kind::kPutBatch, answer);
 }
 
 Answer Machine::advance_clock(const Request& request, Term term) {

@@ -25,6 +25,7 @@
 
 #include <memory>
 
+#include "consensus/machine/ordered_log.h"
 #include "consensus/machine/readings.h"
 #include "consensus/machine/state.h"
 #include "consensus/machine/stream_changes.h"
@@ -51,6 +52,8 @@ class Machine {
   // Answers an encoded query from what is applied; returns the bytes of the answer. Invariant:
   // room for an answer's header. An answer that does not fit says so.
   std::size_t query(Bytes request, std::span<std::byte> to);
+  // Writes the answer to a `put batch` that has stored keys, with their versions. Returns its size.
+  std::size_t describe_puts(const Answer& answer, std::span<std::byte> to) const;
   // Ends the readings of all keys that nobody has continued since the last call.
   void end_idle_readings() { readings_.end_idle(*state_); }
   // Likewise for listings (key_versions.h).
@@ -73,7 +76,7 @@ class Machine {
   const Rules& rules() const { return state_->rules(); }
   // When these move there is something new for watchers and subscribers.
   Revision revision() const { return state_->registry.revision(); }
-  LogPosition log_last() const { return state_->log.last(); }
+  LogPosition log_last() const { return last_in_log(*state_); }
   const State& state() const { return *state_; }
   // For SnapshotWriter.
   State& state() { return *state_; }
@@ -82,6 +85,7 @@ class Machine {
   std::size_t answer_query(Bytes bytes, std::span<std::byte> to);
   Answer execute(const Request& request, Index index, Term term);
   Answer execute_once(const Request& request, Index index);
+  Answer put_batch(const Request& batch, Index index);
   Answer advance_clock(const Request& request, Term term);
   Answer raise_level(const Request& request);
   void import_marks();

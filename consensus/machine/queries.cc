@@ -127,12 +127,21 @@ Result watch(const State& state, const Request& request, AnswerWriter& out) {
           .next = {revision.value, static_cast<std::uint32_t>(at - history.first_from(revision))}};
 }
 
-// From position 0 on means: from the next one that is appended.
-Result read_log(const ApplicationLog& log, const Request& request, AnswerWriter& out) {
-  const LogPosition future = std::max(next(log.last()), request.position);
-  if (request.position.value == 0) return {.answer = {}, .next = {future.value}};
-  if (request.position <= log.compacted()) {
-    return {.answer = {.status = Status::kCompacted, .value = log.compacted().value}};
+// From position 0 on means: from the next one that is appended. Of entries in the stream, it only
+// says which ones to read, as read_stream() does.
+Result read_log(const State& state, const Request& request, AnswerWriter& out) {
+  const ApplicationLog& log = state.log;
+  const LogPosition last = last_in_log(state), future = std::max(next(last), request.position);
+  if (request.position.value == 0 || request.position > last)
+    return {.answer = {}, .next = {future.value}};
+  if (const LogPosition gone = compacted_in_log(state); request.position <= gone)
+    return {.answer = {.status = Status::kCompacted, .value = gone.value}};
+  if (request.position > log.last()) {
+    const std::uint64_t first = request.position.value;
+    if (const std::uint64_t end = ordered_stream(state)->lost_until(first); end > first)
+      return {.answer = {.status = Status::kCompacted, .value = end - 1}};
+    const auto count = std::min<std::uint64_t>(last.value + 1 - first, bounded(request.limit));
+    return {.answer = {.count = static_cast<std::uint32_t>(count)}, .next = {first}};
   }
   for (LogPosition at = request.position; at <= log.last(); at = next(at)) {
     Answer answer{.more = true};
@@ -142,7 +151,7 @@ Result read_log(const ApplicationLog& log, const Request& request, AnswerWriter&
     }
     return {.answer = answer, .next = {at.value}};
   }
-  return {.answer = {}, .next = {future.value}};
+  return {.answer = {.more = last > log.last()}, .next = {next(log.last()).value}};
 }
 
 // Of a lease or session.
@@ -375,7 +384,7 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
     case Kind::kWatch:
       return watch(state, request, out);
     case Kind::kReadLog:
-      return read_log(state.log, request, out);
+      return read_log(state, request, out);
     case Kind::kLeaseLeft:
       return {.answer = lease_left(state, request)};
     case Kind::kListLeases:

@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "consensus/machine/absences.h"
+#include "consensus/machine/batch_items.h"
 #include "consensus/machine/downtime.h"
 #include "consensus/machine/index_items.h"
 #include "consensus/machine/renewal_item.h"
@@ -46,17 +47,19 @@ std::uint16_t flags_of(Kind kind, Level level) {
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 53) || (kind >= 64 && kind <= 88);
+  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 55) || (kind >= 64 && kind <= 88);
 }
+
+Level version_of(const Request& r) { return r.follows == 0 ? level_of(r.kind) : kLevelKnown; }
 
 template <typename C, typename R>
 void code_head(C& c, R& r) {
-  auto version = static_cast<std::uint8_t>(std::max(r.version, level_of(r.kind)).value);
+  auto version = static_cast<std::uint8_t>(std::max(r.version, version_of(r)).value);
   auto kind = static_cast<std::uint8_t>(r.kind);
   c.number(version);
   c.number(kind);
   c.number(r.flags);
-  c.zeros(4);
+  c.number(r.follows);
   code_id(c, r.session);
   code_id(c, r.number);
   code_id(c, r.answered);
@@ -180,6 +183,7 @@ void code_body(C& c, R& r) {
 }
 
 bool session_makes_sense(const Request& r) {
+  if (r.follows != 0 && (!may_follow(r.kind) || r.follows >= r.number.value)) return false;
   switch (r.kind) {
     case Kind::kOpenSession:
     case Kind::kAdvanceClock:
@@ -306,6 +310,11 @@ bool cluster_body_makes_sense(const Request& r) {
   if (level_of(r.kind) == kLevelHistory || r.kind == Kind::kLimitState ||
       r.kind == Kind::kReportClock || r.kind == Kind::kHoldLeases) {
     return cluster_body_makes_sense(r);
+  }
+  if (is_batch(r.kind)) {
+    return r.key.empty() && uses(kValue, 0) &&
+           (r.kind == Kind::kPutBatch ? is_row<PutItem>(r.value, kBatchPutsMax)
+                                      : is_row<EntryItem>(r.value, kBatchProposalsMax));
   }
   if (r.kind == Kind::kListStreams || r.kind == Kind::kListQueues) return uses(0, kEnd | kLimit);
   if (r.kind == Kind::kListLosses) return uses(0, 0);
@@ -440,8 +449,11 @@ bool body_makes_sense(const Request& r, Level level) {
   code_head(reader, r);
   if (reader.wrong() == Wrong::kShort) return Status::kBadRequest;
   if (r.version.value == 0) return Status::kBadRequest;
-  if (r.version > level || r.kind == Kind::kNone || r.version != level_of(r.kind)) {
-    return Status::kUnsupported;
+  if (r.version > level || r.kind == Kind::kNone || r.version != version_of(r)) {
+    // Before level 8, `follows` had to be zero.
+    const bool is_misplaced = r.follows != 0 && r.kind != Kind::kNone && r.version <= level &&
+                              r.version == level_of(r.kind);
+    return is_misplaced ? Status::kBadRequest : Status::kUnsupported;
   }
   code_body(reader, r);
   if (reader.wrong() == Wrong::kTooLarge) return Status::kTooLarge;

@@ -7,7 +7,8 @@
 //    0  version, 1: the level whose rules it follows
 //    1  kind, 1
 //    2  flags, 2
-//    4  zero, 4
+//    4  follows, 4: not 0: it is applied only if the session's request so many numbers earlier was
+//       applied in full (sessions.h). The version is then 8
 //    8  session, 8: 0 is none, then the next two are 0 as well. Queries have none.
 //   16  number, 8: of the session's request, from 1 on
 //   24  answered, 8: the client has the answers of all up to this one, which is below `number`
@@ -129,6 +130,11 @@
 //   await revocation  after, lease. Whether that worker has lost a job, or the queue's timeout has
 //                  changed, after the log's index `position`
 //
+// And it adds batches, in the same layout (batch_items.h). A batch stops before a refused write:
+//
+//   put batch      value: puts
+//   append batch   value: proposals
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -203,6 +209,8 @@ enum class Kind : std::uint8_t {
   kHoldLeases = 51,
   kBuryJob = 52,
   kKeepLeases = 53,
+  kPutBatch = 54,
+  kAppendBatch = 55,
   kGet = 64,
   kRange = 65,
   kWatch = 66,
@@ -229,9 +237,19 @@ enum class Kind : std::uint8_t {
   kAwaitRevocation = 87,
   kAwaitStreams = 88,
 };
+constexpr bool is_batch(Kind kind) { return kind == Kind::kPutBatch || kind == Kind::kAppendBatch; }
+constexpr bool appends_to_log(Kind kind) {
+  return kind == Kind::kAppend || kind == Kind::kAppendBatch;
+}
+// The writes that a client can pipeline in order.
+constexpr bool may_follow(Kind kind) {
+  return is_batch(kind) || kind == Kind::kPut || kind == Kind::kAppend;
+}
 constexpr Level level_of(Kind kind) {
-  if (kind == Kind::kBuryJob || kind == Kind::kKeepLeases || kind == Kind::kAwaitStreams)
+  if (kind == Kind::kBuryJob || kind == Kind::kKeepLeases || kind == Kind::kAwaitStreams ||
+      is_batch(kind)) {
     return kLevelKnown;
+  }
   if (kind == Kind::kLimitState || kind == Kind::kShortenKeyWindow) return kLevelBounds;
   if ((kind >= Kind::kBury && kind < Kind::kGet) || kind >= Kind::kListQueues) return kLevelResults;
   if (kind == Kind::kJumpRevision) return kLevelHistory;
@@ -276,6 +294,7 @@ struct Request {
   Level version = kLevelFirst;  // is written as the kind's level at least
   Kind kind = Kind::kNone;
   std::uint16_t flags = 0;
+  std::uint32_t follows = 0;
   ClientId session;
   RequestNumber number;
   RequestNumber answered;
@@ -298,6 +317,12 @@ struct Request {
   bool has(Flag flag) const { return (flags & flag) != 0; }
 };
 
+// Whether only a cluster with State::has_batches() takes it.
+constexpr bool needs_batches(const Request& request) {
+  return is_batch(request.kind) || request.follows != 0;
+}
+
+// Of a single write. See for_each_write() in batch_items.h.
 constexpr bool writes_value(const Request& request) {
   return request.kind == Kind::kPut || request.kind == Kind::kPutWhile ||
          (request.kind == Kind::kCompareAndSwap && !request.has(kThenDelete));
@@ -305,10 +330,10 @@ constexpr bool writes_value(const Request& request) {
 
 // What a drained node refuses. It goes on to answer questions, to keep leases, and to delete.
 constexpr bool begins_work(const Request& request) {
-  return request.kind == Kind::kPut || request.kind == Kind::kGrantLease ||
-         request.kind == Kind::kAppend || adds_entries(request.kind) ||
-         request.kind == Kind::kClaim || request.kind == Kind::kTake ||
-         request.kind == Kind::kPutWhile || request.kind == Kind::kDeliver ||
+  return may_follow(request.kind) || request.kind == Kind::kGrantLease ||
+         adds_entries(request.kind) || request.kind == Kind::kClaim ||
+         request.kind == Kind::kTake || request.kind == Kind::kPutWhile ||
+         request.kind == Kind::kDeliver ||
          (request.kind == Kind::kCompareAndSwap && !request.has(kThenDelete));
 }
 

@@ -140,11 +140,11 @@ void join_closest_losses(Stream& stream) {
 }  // namespace
 
 void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, const Rules& rules,
-                  bool may_grow) {
+                  absl::FunctionRef<bool()> may_grow) {
   const bool is_fine = has_fine_spans(stream, rules);
   if (needs_span(stream, bytes, now, is_fine)) {
     if (stream.spans.size() >= (is_fine ? kSpansMax : kCoarseSpansMax) ||
-        (!may_grow && has_no_free_span(stream) && has_spans_to_join(stream))) {
+        (has_no_free_span(stream) && !may_grow() && has_spans_to_join(stream))) {
       join_smallest_spans(stream.spans);
     }
     stream.spans.push_back({.begun = now, .ended = now});

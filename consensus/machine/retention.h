@@ -8,6 +8,7 @@
 // Pure.
 #pragma once
 
+#include "absl/functional/function_ref.h"
 #include "consensus/machine/streams.h"
 
 namespace ringroad::machine {
@@ -15,7 +16,7 @@ namespace ringroad::machine {
 // Counts a further entry. Without `may_grow`, it joins spans instead of taking more memory, unless
 // a topic would later drop too much at once.
 void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, const Rules& rules,
-                  bool may_grow);
+                  absl::FunctionRef<bool()> may_grow);
 // Whether a topic's spans would take more memory for that entry even without `may_grow`.
 bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, const Rules& rules);
 // Drops old entries, as far as it may, until `bytes` more fit. An empty stream takes any size.

@@ -82,6 +82,9 @@ struct Rules {
   bool spares_record_keys = false;  // a range delete passes over them (record_keys.h)
   // A restart holds only agents' leases, and not their roles (absences.h).
   bool holds_only_agents = false;
+
+  bool has_batches = false;         // and requests that follow each other (sessions.h)
+  bool stores_ordered_log = false;  // as a stream (ordered_log.h)
 };
 
 constexpr Rules rules_of(Level level) {
@@ -115,7 +118,9 @@ constexpr Rules rules_of(Level level) {
           .remembers_job_ids = level >= kLevelKnown,
           .binds_groups = level >= kLevelKnown,
           .spares_record_keys = level >= kLevelKnown,
-          .holds_only_agents = level >= kLevelKnown};
+          .holds_only_agents = level >= kLevelKnown,
+          .has_batches = level >= kLevelKnown,
+          .stores_ordered_log = level >= kLevelKnown};
 }
 
 }  // namespace ringroad::machine

@@ -16,6 +16,12 @@ const Answer* Session::find(RequestNumber number) const {
   return slot.number == number ? &slot.answer : nullptr;
 }
 
+bool Session::has_applied_in_full(RequestNumber number) const {
+  if (number <= answered) return true;
+  const Answer* const answer = find(number);
+  return answer != nullptr && answer->status == Status::kOk && !answer->more;
+}
+
 void Session::remember(RequestNumber number, const Answer& answer) {
   RR_CHECK(answered < number);
   const std::size_t span = number.value - answered.value;

@@ -7,6 +7,10 @@
 // A client may have a window of requests under way, in any order. An unused session ends after its
 // time to live, on every node at the same entry, and its results are forgotten. Its client then
 // learns that the session is unknown, and must not repeat requests whose result it does not know.
+//
+// Requests that must keep their order each name the one before. One that comes out of turn, or
+// after a refused or partly applied one, gets kStale as its final answer. A client confirms such a
+// predecessor's answer only when it has those of all requests behind it.
 #pragma once
 
 #include <algorithm>
@@ -32,6 +36,7 @@ struct Session {
 
   // nullptr: not applied, or given up.
   const Answer* find(RequestNumber number) const;
+  bool has_applied_in_full(RequestNumber number) const;
   // Invariant: answered < number.
   void remember(RequestNumber number, const Answer& answer);
 };
@@ -60,7 +65,10 @@ class Sessions : public Deadlines<ClientId, Session> {
       answer.repeated = true;
       return answer;
     }
-    const Answer answer = execute();
+    const bool is_in_turn =
+        request.follows == 0 ||
+        session->has_applied_in_full(RequestNumber{request.number.value - request.follows});
+    const Answer answer = is_in_turn ? execute() : Answer{.status = Status::kStale};
     session->remember(request.number, answer);
     return answer;
   }

@@ -20,6 +20,7 @@ void encode_record(const Item& item, std::vector<std::byte>& record) {
 SnapshotHeader header_of(const State& s) {
   return {.magic = kSnapshotMagic,
           .level = s.level,
+          .has_agreed_on_batches = s.has_agreed_on_batches,
           .limits = s.limits,
           .applied = s.applied,
           .clock = s.clock,

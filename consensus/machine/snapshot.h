@@ -9,7 +9,8 @@
 //
 // The stream, little-endian, without gaps:
 //
-//   header         magic 8, level 4, zero 4, limits 10 x 8 (in the order of Limits), applied 8,
+//   header         magic 8, level 4, has agreed on batches 1, zero 3, limits 10 x 8 (in the order
+//                  of Limits), applied 8,
 //                  clock 8, revision 8, compacted revision 8, first position of the log 8, then how
 //                  many records follow: leases 8, sessions 8, keys 8, events 8, log entries 8,
 //                  and from level 2 on: streams 8, from level 4 on: rows 8. From level 5 on, the
@@ -78,6 +79,7 @@ struct SnapshotHeader {
 
   std::uint64_t magic = 0;
   Level level;
+  bool has_agreed_on_batches = false;
   Limits limits;
   Index applied;
   Nanos clock;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "consensus/machine/memory.h"
+#include "consensus/machine/ordered_log.h"
 #include "consensus/machine/snapshot_records.h"
 
 namespace ringroad::machine {
@@ -23,6 +24,11 @@ bool is_valid(const ClusterRecord& cluster, const SnapshotHeader& h) {
          cluster.named_at <= cluster.latest_change.index &&
          cluster.latest_change.index <= h.applied &&
          cluster.number_base <= std::min(h.revision.value, kNumberBaseMax);
+}
+
+// Without batches, each position of the log took an entry that was applied.
+std::uint64_t log_positions_max(const SnapshotHeader& h) {
+  return h.has_agreed_on_batches ? kKeptBytesMax : h.applied.value;
 }
 
 }  // namespace
@@ -111,8 +117,7 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     if (h.magic != kSnapshotMagic || h.level < kLevelFirst || h.level > kLevelKnown) return false;
     if (!is_valid(h.limits) || !is_valid(h.cluster, h)) return false;
     if (h.clock < Nanos{0} || h.clock > kClockMax || h.compacted > h.revision) return false;
-    // Each revision and each position of the log took an entry that was applied, or a lease's end.
-    if (h.log_first.value == 0 || h.log_first.value > h.applied.value + 1) return false;
+    if (h.log_first.value == 0 || h.log_first.value - 1 > log_positions_max(h)) return false;
     const Limits& l = h.limits;
     const auto most = [&h](std::uint64_t limit) {
       return rules_of(h.level).bounds_memory ? with_reserve(limit) : limit;
@@ -127,6 +132,7 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     header_ = h;
     state_ = std::make_unique<State>(h.limits);
     state_->raise_level(h.level);
+    state_->has_agreed_on_batches = h.has_agreed_on_batches;
     state_->applied = h.applied;
     state_->clock = h.clock;
     state_->cluster = h.cluster;
@@ -279,13 +285,17 @@ bool SnapshotReader::load_event(const EventItem& item) {
 
 bool SnapshotReader::load_log(const LogItem& item) {
   ApplicationLog& log = state_->log;
-  if (item.position != next(log.last()) || item.position.value > header_.applied.value)
+  if (item.position != next(log.last()) || item.position.value > log_positions_max(header_) ||
+      item.payload.size() > kPayloadBytesMax) {
     return false;
+  }
   log.append(item.payload, header_.limits);
   return log.first() == header_.log_first;
 }
 
 bool SnapshotReader::is_consistent() const {
+  const Stream* const ordered = ordered_stream(*state_);
+  if (ordered != nullptr && ordered->first <= state_->log.last().value) return false;
   const History& history = state_->registry.history();
   const auto& events = history.events();
   // Every revision that is not gone has its events.

@@ -12,7 +12,7 @@ inline constexpr std::uint64_t kSnapshotMagic = 0x31'48'43'4d'52'52;  // "RRMCH1
 // The longest: a log entry, event or key with its fields, or a session's answers.
 inline constexpr std::size_t kRecordBytesMax = kValueBytesMax + kKeyBytesMax + 128;
 static_assert(kLimitsCeiling.session_window * 32 + 64 <= kRecordBytesMax);
-static_assert(kPayloadBytesMax + 16 <= kRecordBytesMax);
+static_assert(kEntryBytesMax + 16 <= kRecordBytesMax);
 static_assert(kQueueOpenJobsMax * 33 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) +
                   kQueueWorkersMax * 20 + kSpansMax * 40 + kLostRangesMax * 16 + kSubjectBytesMax +
                   kIdRangesMax * 16 + 4096 <=
@@ -69,7 +69,8 @@ template <typename C, Coded<SnapshotHeader> H>
 void code(C& c, H& h) {
   c.number(h.magic);
   code_id(c, h.level);
-  c.zeros(4);
+  code_flag(c, h.has_agreed_on_batches);
+  c.zeros(3);
   for (auto* field : fields_of(h.limits)) c.number(*field);
   code_id(c, h.applied);
   code_nanos(c, h.clock);

@@ -20,6 +20,8 @@ struct State {
 
   Limits limits;
   Level level = kLevelFirst;
+  // The Byzantine mode stays at the first level. Its members have agreed that all know batches.
+  bool has_agreed_on_batches = false;
   Index applied;
   Nanos clock;  // includes the downtime
   ClusterRecord cluster;
@@ -33,6 +35,7 @@ struct State {
   // The time of leases and sessions (downtime.h).
   Nanos uptime() const { return streams.tables().uptime(clock); }
   const Rules& rules() const { return streams.tables().rules; }
+  bool has_batches() const { return rules().has_batches || has_agreed_on_batches; }
   // Of the whole state.
   const Shares& shares() const { return streams.tables().shares; }
   Work& work() const { return streams.tables().work; }

@@ -20,7 +20,7 @@ enum class Status : std::uint8_t {
   kNoRoom = 9,           // a limit of the state is reached
   kBadRequest = 10,      // malformed: a field is invalid, or two contradict each other
   kUnsupported = 11,     // a kind or version that the cluster does not understand, or not yet
-  kStale = 12,           // a time from another term's leader, or entries out of their row
+  kStale = 12,           // a time from another term's leader, or a request out of its turn
   kHalted = 13,          // this node cannot apply what the cluster understands; it needs an upgrade
   kDenied = 14,          // by the rights of the node that was asked; the state never says so
 };

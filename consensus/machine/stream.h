@@ -156,8 +156,9 @@ struct Stream {
 struct StreamNews {
   struct Appended {
     StreamId stream;
-    std::uint64_t position = 0;
-    Bytes payload;
+    std::uint64_t position = 0;  // of the first
+    EntryRun entries;
+    std::uint64_t count = 1;
     Blob owned = {};  // a payload that the machine has made, and the log does not have
   };
   struct Changed {
@@ -188,6 +189,17 @@ struct StreamNews {
     bool has_more = false;
   };
   static constexpr std::uint64_t kAllGone = ~std::uint64_t{0};
+
+  // Entries that follow each other in the command share one Appended.
+  void add_entry(StreamId stream, std::uint64_t position, Bytes payload) {
+    Appended* const last = appended.empty() ? nullptr : &appended.back();
+    if (last != nullptr && last->stream == stream && last->position + last->count == position &&
+        last->entries.extend(payload)) {
+      ++last->count;
+    } else {
+      appended.push_back({stream, position, {payload, {}}});
+    }
+  }
 
   std::vector<Appended> appended;
   std::vector<Changed> changed;

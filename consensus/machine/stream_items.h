@@ -20,7 +20,6 @@ using StreamId = StrongId<struct StreamIdTag, std::uint64_t>;
 
 inline constexpr std::size_t kStreamNameBytesMax = 255 + 2;  // with its kind in front
 inline constexpr std::size_t kFollowerNameBytesMax = 255;
-inline constexpr std::size_t kEntryBytesMin = 8;
 inline constexpr std::uint64_t kStreamsMax = 100'000;
 inline constexpr std::uint64_t kFollowersMax = 1'000'000;
 inline constexpr std::uint64_t kStreamFollowersMax = 1024;
@@ -253,6 +252,37 @@ bool for_each_item(Bytes row, With with) {
   }
   return true;
 }
+
+// The payloads of consecutive entries: one, and a valid row of EntryItem right behind it.
+struct EntryRun {
+  static constexpr std::size_t kSizeBytes = 4;
+
+  Bytes first, others;
+
+  // Invariant: the row is valid, and not empty.
+  static EntryRun of_row(Bytes row) {
+    const std::size_t end = kSizeBytes + load_le<std::uint32_t>(row.data());
+    return {row.first(end).subspan(kSizeBytes), row.subspan(end)};
+  }
+  Bytes bytes() const { return {first.data(), first.size() + others.size()}; }
+  // Calls `with` for each payload, until it returns false.
+  template <typename With>
+  void for_each(With with) const {
+    for (EntryRun rest = *this; with(rest.first) && !rest.others.empty();)
+      rest = of_row(rest.others);
+  }
+  // False: the payload is not the next item of the same row.
+  bool extend(Bytes payload) {
+    const std::byte* const end = first.data() + first.size() + others.size();
+    if (reinterpret_cast<std::uintptr_t>(end) + kSizeBytes !=
+            reinterpret_cast<std::uintptr_t>(payload.data()) ||
+        load_le<std::uint32_t>(end) != payload.size()) {
+      return false;
+    }
+    others = {first.data() + first.size(), others.size() + kSizeBytes + payload.size()};
+    return true;
+  }
+};
 
 // Appends the item to a vector of bytes.
 template <typename Item, typename Row>

@@ -8,8 +8,9 @@
 namespace ringroad::machine {
 
 // By dist_agent_stream_t, and then staged pieces, a submitter's results, those kept for an agent,
-// and those of a queue.
-inline constexpr std::string_view kStreamLetters = "tqidsrke";
+// those of a queue, and the ordered log.
+inline constexpr std::string_view kStreamLetters = "tqidsrkeo";
+inline constexpr std::string_view kOrderedLogStream = "o/log";
 
 constexpr bool is_inbox_name(std::string_view stream) { return stream.starts_with("i/"); }
 // Queues and dead letters.
@@ -41,7 +42,8 @@ inline std::string bucket_key_of(std::string_view subject) {
 inline std::string stream_words(std::string_view stream) {
   constexpr std::array kWords = {
       "topic ",      "queue ",       "the inbox of ",   "the dead letters of ",
-      "the pieces ", "the results ", "the results of ", "the results of queue "};
+      "the pieces ", "the results ", "the results of ", "the results of queue ",
+      "the ordered "};
   const bool has_kind = stream.size() > 1 && stream[1] == '/';
   const std::size_t kind = has_kind ? kStreamLetters.find(stream[0]) : kWords.size();
   if (kind >= kWords.size()) return std::string("stream ").append(stream);

@@ -137,7 +137,8 @@ const Stream* Streams::find(Bytes name) const {
 }
 
 const Stream* Streams::find_for(const Request& read) const {
-  const Stream* const stream = find(read.key);
+  const Stream* const stream =
+      find(read.kind == Kind::kReadLog ? bytes_in(kOrderedLogStream) : read.key);
   if (stream == nullptr || read.revision.value == 0 || read.kind == Kind::kReadJob) return stream;
   if (read.after != stream->id.value) return nullptr;
   if (read.lease != kNoLease && position_of_job(*stream, read.lease.value) != read.revision.value)
@@ -444,6 +445,11 @@ Streams::Map::Iterator Streams::find_or_make(Bytes name, const Keep& keep, Index
   return at;
 }
 
+bool Streams::make(Bytes name, const Keep& keep, Index index, std::uint64_t first) {
+  const auto at = find_or_make(name, keep, index, first);
+  return at != map_.end();
+}
+
 Answer Streams::declare(const Request& request, Index index, Nanos now) {
   const Keep keep = keep_in(request);
   const auto at = find_or_make(request.key, keep, index);
@@ -609,12 +615,23 @@ bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, 
       std::max(bytes_min, payload.size() + counted_bytes(pieces_bytes, stream.keep, rules()));
   const std::size_t spans = stream.spans.size();
   if (!make_room(stream, bytes, rules())) return false;
-  add_to_spans(
-      stream, bytes, now, rules(),
-      stream.spans.size() < spans || tables_.shares.admits(stream.id.value, StateTable::kMemory));
+  add_to_spans(stream, bytes, now, rules(), [&] {
+    return stream.spans.size() < spans ||
+           tables_.shares.admits(stream.id.value, StateTable::kMemory);
+  });
   stream.used_at = now;
-  news_.appended.push_back({stream.id, stream.last, payload});
+  news_.add_entry(stream.id, stream.last, payload);
   return true;
+}
+
+void Streams::append_all(Bytes name, const EntryRun& entries, Nanos now) {
+  change(map_.find(name), [&](Stream& stream) {
+    entries.for_each([&](Bytes payload) {
+      tables_.work.add(1);
+      return append(stream, payload, 0, now);
+    });
+    return Answer{};
+  });
 }
 
 void Streams::discard_some() {

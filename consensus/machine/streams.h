@@ -105,6 +105,12 @@ class Streams {
     news_.has_other_copies = false;
   }
 
+  // ---- for ordered_log.h ----
+  // Makes the stream unless it exists. False: there is no room for it.
+  [[nodiscard]] bool make(Bytes name, const Keep& keep, Index index, std::uint64_t first);
+  // Invariant: the stream exists, and drops its oldest entries.
+  void append_all(Bytes name, const EntryRun& entries, Nanos now);
+
   // ---- for key_mirror.h ----
   bool has_buckets() const { return buckets_ > 0; }
   void set_registry_full(bool is_full) { is_registry_full_ = is_full; }

@@ -153,7 +153,7 @@ Answer Streams::append_indexed(Stream& stream, Entries& entries, const PostItem&
       return rejected(Rejection::kRegistryFull);
   }
   stream.used_at = now;
-  news_.appended.push_back({stream.id, ++stream.last, item.payload});
+  news_.add_entry(stream.id, ++stream.last, item.payload);
   entries.index_last(item, terms);
   entries.mirror(item, terms);
   return {};
@@ -180,7 +180,7 @@ void Streams::append_mirrored(Bytes name, Blob payload, const PostTerms& terms, 
   change(map_.find(name), [&](Stream& stream) {
     const PostItem item{.payload = payload.bytes()};
     stream.used_at = now;
-    news_.appended.push_back({stream.id, ++stream.last, item.payload, std::move(payload)});
+    news_.appended.push_back({stream.id, ++stream.last, {item.payload, {}}, 1, std::move(payload)});
     Entries entries(stream, tables_, news_, now);
     entries.index_last(item, terms);
     entries.apply_rules(terms);

@@ -193,6 +193,9 @@ void ByzantineReplica::apply(const byzantine::Block& block, bool has_clock_moved
         continue;
       }
       machine_->pass(index);
+      const raft::Entry entry{.data = command->data(),
+                              .size_bytes = static_cast<std::uint32_t>(command->size())};
+      if (request_of_kind(entry, machine::Kind::kRaiseLevel)) on_offer_of_batches(batch->id.origin);
       if (is_own) answer_command(*command, {.status = status, .revision = machine_->revision()});
     }
   }
@@ -202,6 +205,25 @@ void ByzantineReplica::apply(const byzantine::Block& block, bool has_clock_moved
   machine_->pass(next(machine_->applied()));
   counts_.entries_applied += machine_->applied().value - before.value;
   on_block_applied(block);
+}
+
+// The offer is a command that the previous release passes over. That release also has to arrive at
+// the same checkpoints, so no snapshot holds the offers, and each checkpoint voids them.
+void ByzantineReplica::offer_batches() {
+  constexpr std::int64_t kTimeoutsUntilAgain = 8;
+  if (machine_->state().has_batches()) return;
+  if (knows_batches_.contains(self())) {
+    offer_batches_at_ = {};
+  } else if (now_ >= offer_batches_at_ && core_->is_member() && may_propose()) {
+    offer_batches_at_ = now_ + timeout() * kTimeoutsUntilAgain;
+    propose_own({.kind = machine::Kind::kRaiseLevel, .level = machine::kLevelKnown});
+  }
+}
+
+void ByzantineReplica::on_offer_of_batches(NodeId origin) {
+  knows_batches_.insert(origin);
+  if ((core_->members().all() - knows_batches_).empty())
+    machine_->state().has_agreed_on_batches = true;
 }
 
 }  // namespace ringroad::consensus

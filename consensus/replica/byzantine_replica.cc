@@ -173,6 +173,7 @@ std::uint32_t ByzantineReplica::poll(Nanos now) {
   core_->set_reluctance(static_cast<std::uint8_t>(reluctance()));
   core_->set_needs_clock(needs_clock());
   maybe_probe(core_->is_member());
+  offer_batches();
   work += propose_requests();
   work += start_reads(raft::ReadMode::kLease);
   work += start_reads(raft::ReadMode::kSafe);

@@ -132,6 +132,8 @@ class ByzantineReplica final : public Replica {
   void send(const byzantine::Outgoing& outgoing);
   void send_queues();
   void apply(const byzantine::Block& block, bool has_clock_moved);
+  void offer_batches();
+  void on_offer_of_batches(NodeId origin);
 
   // byzantine_snapshots.cc
   absl::StatusOr<byzantine::Ledger> load_snapshot(durable::FileSystem& files,
@@ -171,6 +173,10 @@ class ByzantineReplica final : public Replica {
   std::map<NodeId, Queue> queues_;
   bool is_link_full_ = false;
   std::vector<std::byte> message_;
+
+  // Those that have offered batches since the latest checkpoint; the same on all members.
+  raft::NodeSet knows_batches_;
+  Nanos offer_batches_at_;
 
   // Snapshots.
   std::uint64_t bytes_since_checkpoint_ = 0;  // the same on all members

@@ -84,6 +84,7 @@ void ByzantineReplica::on_block_applied(const byzantine::Block& block) {
       founding_.checkpoint_bytes, std::min(kStatesBetween * state_bytes, kBytesBetweenMax));
   if (bytes_since_checkpoint_ < due_bytes && !block.header.ends_epoch()) return;
   bytes_since_checkpoint_ = 0;
+  knows_batches_ = {};
   is_checkpoint_due_ = true;
   core_->hold_commits(true);  // until it has begun
 }
@@ -275,6 +276,7 @@ void ByzantineReplica::install() {
   keep_snapshot(arrival->snapshot, arrival->checkpoint);
   ++counts_.snapshots_installed;
   bytes_since_checkpoint_ = given_up_ = failed_rounds_ = 0;
+  knows_batches_ = {};
   committed_at_ = now_;
   propose_again();
 }

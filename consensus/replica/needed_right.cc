@@ -7,6 +7,7 @@
 
 #include "consensus/agent/formats.h"
 #include "consensus/machine/answer.h"
+#include "consensus/machine/batch_items.h"
 #include "consensus/machine/index_items.h"
 #include "dataplane/base/gateway_name.h"
 #include "dataplane/base/text_bytes.h"
@@ -126,6 +127,8 @@ class Asker {
              (request.kind == Kind::kReadStream && only_looks && request.after == 0 &&
               may(Right::kPublish, name));
     }
+    if (stream == machine::kOrderedLogStream)
+      return request.kind == Kind::kConfigure && may(Right::kPublish, kOrderedLogTopic);
     if (kind == "k/") return may(Right::kServe, name);  // the results that are kept for an agent
     if (kind == machine::kEndedPrefix) return may_read_result(request, name);
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
@@ -199,8 +202,11 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kPut:
     case Kind::kCompareAndSwap:
     case Kind::kPutWhile:
-      return asker.may_write(text_in(request.key));
+    case Kind::kPutBatch:
+      return for_each_write(
+          request, [&](const machine::Request& put) { return asker.may_write(text_in(put.key)); });
     case Kind::kAppend:
+    case Kind::kAppendBatch:
       return asker.may(Right::kPublish, kOrderedLogTopic);
     case Kind::kReadLog:
       return asker.may(Right::kFollow, kOrderedLogTopic);
@@ -249,7 +255,8 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
 }
 
 bool has_owner(const machine::Request& request) {
-  if (request.kind == Kind::kGrantLease || request.kind == Kind::kRevokeLease) return true;
+  if (request.kind == Kind::kGrantLease) return true;
+  if (request.kind == Kind::kRevokeLease) return request.lease != machine::kNoLease;
   const std::string_view kind = text_in(request.key).substr(0, 2);
   return may_have_owner(request.kind) && !request.end.empty() &&
          (kind == "t/" || kind == "q/" || kind == "d/");

@@ -345,6 +345,7 @@ class Replica {
   void on_stream_read(const stream::Read& read);
   bool stand_in_for_lost(RequestSlot slot, stream::Read& read);
   void answer_with_entries(RequestSlot slot, const stream::Read& read);
+  void answer_with_log_entries(RequestSlot slot, const stream::Read& read);
   void ask_again_soon(RequestSlot slot);
   static std::uint64_t token_of(RequestSlot slot) {
     return std::uint64_t{slot.generation} << 32 | slot.index;
@@ -360,6 +361,10 @@ class Replica {
                                          const std::string& reason);
 
   // replica_admission.cc
+  bool writes_stream(const machine::Request& command) const {
+    return is_stream_write(command) ||
+           (appends_to_log(command.kind) && machine_->rules().stores_ordered_log);
+  }
   bool has_slot_for(const ClientRequest& request, const machine::Request& decoded) const;
   void submit_of_registry(RequestSlot slot, const machine::Request& command);
   void queue_of_streams(RequestSlot slot, const machine::Request& command);

@@ -9,7 +9,7 @@ namespace ringroad::consensus {
 namespace {
 
 bool adds_to_registry(const machine::Request& command) {
-  return machine::writes_value(command) || command.kind == machine::Kind::kAppend;
+  return machine::writes_value(command) || may_follow(command.kind);
 }
 
 }  // namespace
@@ -23,7 +23,7 @@ bool Replica::has_slot_for(const ClientRequest& request, const machine::Request&
     return false;
   const bool would_wait =
       adds_to_registry(decoded) && (!held_writes_.empty() || is_log_nearly_full());
-  if ((is_stream_write(decoded) || would_wait) &&
+  if ((writes_stream(decoded) || would_wait) &&
       (!is_within_share(own.bytes, requests_.bytes(), limits.bytes_max / 2 + 1) ||
        !is_within_share(own.requests - own.waiting,
                         stream_writes_.waiting.size() + held_writes_.size(),
@@ -40,6 +40,9 @@ bool Replica::has_slot_for(const ClientRequest& request, const machine::Request&
 void Replica::submit_of_registry(RequestSlot slot, const machine::Request& command) {
   using machine::Kind;
   Request& request = requests_.at(slot);
+  // It may follow an append to the ordered log, and must not pass that.
+  if (command.follows != 0 && !stream_writes_.waiting.empty())
+    return stream_writes_.waiting.push_back(slot);
   const bool deletes = command.kind == Kind::kDelete || command.kind == Kind::kCompareAndSwap ||
                        command.kind == Kind::kRevokeLease;
   const bool waits = adds_to_registry(command)
@@ -54,7 +57,7 @@ void Replica::submit_of_registry(RequestSlot slot, const machine::Request& comma
 void Replica::queue_of_streams(RequestSlot slot, const machine::Request& command) {
   if (machine::writes_value(command)) return submit_of_registry(slot, command);
   if (may_be_costly(command.kind)) return costly_.waiting.push_back(slot);
-  if (!is_stream_write(command)) return to_propose_.push_back(slot);
+  if (!writes_stream(command)) return to_propose_.push_back(slot);
   requests_.at(slot).met_full_log = is_log_nearly_full();
   stream_writes_.waiting.push_back(slot);
 }

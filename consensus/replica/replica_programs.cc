@@ -3,6 +3,7 @@
 // cluster's own services.
 #include <algorithm>
 
+#include "consensus/machine/batch_items.h"
 #include "consensus/machine/holder.h"
 #include "consensus/replica/replica.h"
 
@@ -105,7 +106,10 @@ machine::Holder Replica::holder_of(const Program& program, Share share) const {
 // Of a command that goes into the log.
 void Replica::hold(Request& waiting, machine::Request& request) {
   const Program& program = waiting.program;
-  waiting.growth = growth_of(machine_->state(), request);
+  for_each_write(request, [&](const machine::Request& write) {
+    waiting.growth += growth_of(machine_->state(), write);
+    return true;
+  });
   growth_ += waiting.growth;
   const bool is_known = program.place != Program::kNowhere;
   if (is_known && request.session != machine::kNoClient &&
@@ -181,8 +185,14 @@ bool Replica::is_refused_for_room(const ClientRequest& request, const machine::R
   const machine::KeyTable& keys = state.registry.keys();
   std::uint64_t& held = requests_.use_of(request.program).key_memory_bytes;
   held = std::min<std::uint64_t>(held, keys.bytes() / 5 * 8 + keys.map().size() * 64);
-  const Limit limit = limit_met(
-      state, decoded, {request.share, holder_of(request.program, request.share), held}, growth_);
+  const Requester who{request.share, holder_of(request.program, request.share), held};
+  Limit limit = Limit::kNone;
+  std::uint64_t growth = growth_;
+  for_each_write(decoded, [&](const machine::Request& write) {
+    limit = limit_met(state, write, who, growth);
+    growth += growth_of(state, write);
+    return limit == Limit::kNone;
+  });
   if (limit == Limit::kNone) return false;
   const machine::Session* const session = state.sessions.find(decoded.session);
   if (session != nullptr && session->find(decoded.number) != nullptr) return false;

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/machine/batch_items.h"
 #include "consensus/machine/record_keys.h"
 #include "consensus/replica/previous_level.h"
 #include "consensus/replica/replica.h"
@@ -19,6 +20,9 @@ namespace {
 constexpr std::ptrdiff_t kReadGroupsAskedMax = 32;
 constexpr std::uint64_t kForwardedBytesPerPass = 256 << 10;
 constexpr Nanos kExpireInterval = milliseconds(5);
+// A reader of the ordered log asks the leader only after so long without an entry. One with less
+// than kLongWait does so at once.
+constexpr Nanos kQuietLogTime = milliseconds(10), kLongWait = milliseconds(50);
 // A reading of all keys that nobody continues for this time ends, at the latest after twice as
 // long.
 constexpr Nanos kReadingPatience = seconds(20);
@@ -27,6 +31,10 @@ constexpr std::uint32_t kListingPeriods = 6;
 constexpr auto kRefusesAtOnce = static_cast<std::uint64_t>(machine::WhenFull::kRefuse);
 // A replica uses only the first outcomes.
 static_assert(ConsensusCounts::kOutcomes == static_cast<int>(RegistryOutcome::kTooLarge) + 1);
+
+bool is_of_registry(machine::Kind kind) {
+  return level_of(kind) == machine::kLevelFirst || is_batch(kind);
+}
 
 // A forwarding node may hold its own leases. No program may, since it would outlive its death.
 bool may_ask(const ClientRequest& request, const machine::Request& decoded) {
@@ -46,6 +54,9 @@ bool changes_record(const machine::State& state, const machine::Request& request
     case kDelete:
       return machine::is_record_key(request.key) ||
              (machine::spans_record(request) && !state.rules().spares_record_keys);
+    case kPutBatch:
+      return !for_each_write(
+          request, [](const machine::Request& put) { return !machine::is_record_key(put.key); });
     case kRevokeLease:
       return state.registry.leases().key_under(request.lease, machine::kRecordKeys) != nullptr;
     default:
@@ -62,6 +73,9 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   if (status == machine::Status::kOk && !may_ask(request, decoded)) {
     status = machine::Status::kBadRequest;
   }
+  // It must not enter the log, where a late copy could follow the level's rise.
+  if (status == machine::Status::kOk && needs_batches(decoded) && !machine_->state().has_batches())
+    status = machine::Status::kUnsupported;
   const auto tell = [&](RegistryOutcome outcome, const machine::Answer& answer,
                         std::span<const std::byte> bytes = {}) {
     ++counts_.answers[static_cast<std::size_t>(outcome)];
@@ -105,7 +119,15 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   waiting.asked_at = now_;
   if (machine::is_query(decoded.kind)) {
     waiting.state = Request::State::kReading;
-    if (request.consistency == Consistency::kStale) {
+    // The log's entries never change, so only the answer that there are none needs the leader.
+    const bool reads_log = decoded.kind == machine::Kind::kReadLog && decoded.position.value != 0;
+    const bool has_entries = reads_log && decoded.position <= machine_->log_last();
+    if (reads_log && !has_entries && request.waits && request.deadline - now_ >= kLongWait &&
+        request.consistency == Consistency::kLinearizable) {
+      waiting.ask_leader_at = now_ + kQuietLogTime;
+      first_deadline_ = std::min(first_deadline_, waiting.ask_leader_at);
+      wait_for_change(*slot);
+    } else if (has_entries || request.consistency == Consistency::kStale) {
       if (!answer_query(*slot)) wait_for_change(*slot);
     } else {
       const bool by_lease = request.consistency == Consistency::kLease;
@@ -118,7 +140,7 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
                         "cluster backup FILE now, then ringroad cluster status"));
   } else {
     hold(waiting, decoded);
-    if (decoded.version == machine::kLevelFirst) {
+    if (is_of_registry(decoded.kind) && !writes_stream(decoded)) {
       submit_of_registry(*slot, decoded);
     } else {
       submit_of_streams(*slot, decoded);
@@ -232,7 +254,9 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
     return answer(envelope->slot, RegistryOutcome::kTimedOut, {});
   latest_commit_ = {request->proposed_at, now_};
   if (request->is_admitted) size_windows(*request);
-  if (request->kind <= machine::Kind::kCompareAndSwap && request->share == Share::kPrograms) {
+  const bool puts_batch = request->kind == machine::Kind::kPutBatch;
+  if ((request->kind <= machine::Kind::kCompareAndSwap || puts_batch) &&
+      request->share == Share::kPrograms) {
     std::uint64_t& held = requests_.use_of(request->program).key_memory_bytes;
     held += machine_->state().shares().used(StateTable::kMemory);
     held -= std::min(held, memory_before_);
@@ -245,7 +269,14 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
                            machine::rejection_in(result) >= machine::Rejection::kIndexFull;
   if (is_at_limit && machine::decode(bytes, machine_->level(), decoded) == machine::Status::kOk)
     return refuse(envelope->slot, result, describe_refusal(decoded, result));
-  answer(envelope->slot, RegistryOutcome::kDone, result);
+  if (!puts_batch || result.status != machine::Status::kOk)
+    return answer(envelope->slot, RegistryOutcome::kDone, result);
+  // A repeated request may be another one than the first, and then so is its result.
+  machine::Answer stored = result;
+  stored.count = std::min(stored.count, machine::kBatchPutsMax);
+  reason_.resize(machine::kAnswerHeaderBytes + stored.count * sizeof(machine::PositionItem));
+  machine_->describe_puts(stored, reason_);
+  answer(envelope->slot, RegistryOutcome::kDone, stored, reason_);
 }
 
 // Right after the machine has refused the command. Empty if the result says it all.
@@ -257,7 +288,8 @@ std::string Replica::describe_refusal(const machine::Request& request,
   if (machine::rejection_in(result) == machine::Rejection::kGroupsFull)
     return describe_group_limits();
   if (result.status != machine::Status::kNoRoom) return "";
-  if (request.version != machine::kLevelFirst && request.kind != machine::Kind::kPutWhile)
+  if (writes_stream(request) ||
+      (!is_of_registry(request.kind) && request.kind != machine::Kind::kPutWhile))
     return describe_full(state.streams, request);
   return describe(limit_met(state, request, {Share::kServices}, 0), state, request.lease, holders_,
                   programs_);
@@ -392,7 +424,8 @@ bool Replica::run_query(RequestSlot slot) {
     return true;
   }
   if ((request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kReadJob ||
-       request.kind == machine::Kind::kFindEntry) &&
+       request.kind == machine::Kind::kFindEntry ||
+       (request.kind == machine::Kind::kReadLog && reader.rest().empty())) &&
       reader.answer().status == machine::Status::kOk && reader.answer().count > 0) {
     read_stream(slot, reader);
   } else {
@@ -477,8 +510,13 @@ std::uint32_t Replica::expire() {
         answer(*slot, why_not_done(request), {});
       }
       ++ended;
-    } else if (is_cut_off && !request.was_proposed && !is_waiting &&
-               now_ - request.asked_at > again) {
+    } else if (is_waiting && now_ >= request.ask_leader_at) {
+      stop_waiting(*slot);
+      request.ask_leader_at = kNever;
+      to_read(raft::ReadMode::kSafe).push_back(*slot);
+    } else if (is_waiting) {
+      first_deadline_ = std::min(first_deadline_, request.ask_leader_at);
+    } else if (is_cut_off && !request.was_proposed && now_ - request.asked_at > again) {
       answer(*slot, RegistryOutcome::kNoQuorum, {});
       ++ended;
     } else if (is_proposed && request.may_repeat && now_ - request.proposed_at > again) {

@@ -153,6 +153,8 @@ void Replica::on_stream_read(const stream::Read& read) {
   const RequestSlot slot = slot_of(read);
   if (requests_.find(slot) == nullptr) return;
   if (lacks_reply_space(requests_.at(slot))) return ask_again_soon(slot);
+  if (requests_.at(slot).kind == Kind::kReadLog)
+    return read.is_lacking ? ask_again_soon(slot) : answer_with_log_entries(slot, read);
   if (!read.is_lacking) return answer_with_entries(slot, read);
   stream::Read lost = read;
   if (stand_in_for_lost(slot, lost)) return answer_with_entries(slot, lost);
@@ -197,13 +199,31 @@ void Replica::answer_with_entries(RequestSlot slot, const stream::Read& read) {
   answer(slot, RegistryOutcome::kDone, result, reason_);
 }
 
+// Leaves out the heads that the stream's entries have.
+void Replica::answer_with_log_entries(RequestSlot slot, const stream::Read& read) {
+  reason_.resize(machine::kAnswerHeaderBytes + read.items.size() -
+                 read.count * machine::kEntryBytesMin);
+  Writer writer{std::span(reason_).subspan(machine::kAnswerHeaderBytes)};
+  machine::for_each_item<machine::LogItem>(read.items, [&](machine::LogItem item) {
+    item.payload = item.payload.subspan(machine::kEntryBytesMin);
+    code(writer, item);
+    return true;
+  });
+  const std::uint64_t next = read.first + read.count;
+  const machine::Answer result{.more = next <= machine_->log_last().value,
+                               .count = read.count,
+                               .revision = machine_->revision()};
+  machine::AnswerWriter(reason_).finish(Kind::kReadLog, result, {next});
+  answer(slot, RegistryOutcome::kDone, result, reason_);
+}
+
 // ---- commands ----
 
 // A job frees its disk only when it ends, so results get half of the reserve. A dead letter only
 // takes its job's place. Other commands add next to nothing, and let a full cluster drain.
 std::optional<stream::Keeper::FullDisk> Replica::disk_without_space_for(
     const machine::Request& command) const {
-  const bool adds = machine::adds_entries(command.kind);
+  const bool adds = machine::adds_entries(command.kind) || appends_to_log(command.kind);
   if (!adds && command.kind != Kind::kReport && command.kind != Kind::kBuryJob) return std::nullopt;
   const auto full = keeper_.full_disk(now_);
   if (!full) return full;

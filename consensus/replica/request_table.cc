@@ -56,6 +56,7 @@ std::optional<RequestSlot> RequestTable::add(const ClientRequest& request, NodeI
   r.waits = r.asked_to_wait = request.waits;
   r.may_repeat = r.met_full_log = r.was_proposed = r.is_abandoned = r.is_invited = false;
   r.repeats = 0;
+  r.ask_leader_at = kNever;
   r.program = request.program;
   r.share = request.share;
   r.growth = 0;

@@ -92,6 +92,7 @@ struct Request {
   std::uint64_t client = 0;
   Nanos deadline;
   Nanos asked_at, proposed_at;
+  Nanos ask_leader_at = kNever;  // of a linearizable read that has begun to wait without that
   machine::Kind kind = machine::Kind::kNone;
   bool waits = false, asked_to_wait = false;
   bool is_invited = false;  // of a worker: it is its turn to claim
@@ -125,7 +126,7 @@ inline bool needs_log_files(machine::Kind kind) {
   return !is_renewal(kind) && !machine::is_internal(kind) && kind != kOpenSession &&
          kind != kCloseSession && kind != kHoldLeases && kind != kGrantLease;
 }
-// Entries, or many results of jobs.
+// Entries, or many results of jobs. See also Replica::writes_stream().
 inline bool is_stream_write(const machine::Request& request) {
   const bool settles = request.kind == machine::Kind::kSettle ||
                        request.kind == machine::Kind::kReport ||

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/machine/memory.h"
+#include "consensus/machine/ordered_log.h"
 #include "consensus/machine/stream_names.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
@@ -154,8 +155,13 @@ void count_room(const machine::State& state, ConsensusCounts& counts) {
   counts.key_bytes = room(StateTable::kKeyBytes, limits.registry_bytes_max);
   counts.sessions = room(StateTable::kSessions, limits.sessions_max);
   counts.program_log_bytes = {
-      state.log.bytes(), std::min(limits.log_bytes_max,
-                                  state.shares().bytes_of_part(machine::kOrderedLogPart) / 5 * 4)};
+      state.log.bytes(),
+      state.rules().stores_ordered_log
+          ? machine::kOrderedLogBytes
+          : std::min(limits.log_bytes_max,
+                     state.shares().bytes_of_part(machine::kOrderedLogPart) / 5 * 4)};
+  if (const machine::Stream* const stream = machine::ordered_stream(state))
+    counts.program_log_bytes = {state.log.bytes() + stream->bytes, stream->keep.bytes_max};
 }
 
 void count_tables(const machine::State& state, const LargestHolders& holders,

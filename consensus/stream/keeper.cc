@@ -27,6 +27,9 @@ constexpr std::size_t kReadsAtOnce = 64;
 constexpr std::size_t kBackupReadsAtOnce = 16;
 constexpr std::size_t kKeptBytesMax = 1 << 20;  // of a buffer, for the next errand
 constexpr std::size_t kBacklogBytes = 2 << 20;
+// The log has the payloads meanwhile, and its next flush would have to wait for their write.
+constexpr Nanos kGatherTime = milliseconds(5);
+constexpr std::size_t kGatheredBytes = 256 << 10;
 constexpr std::size_t kDeletionsAtOnce = 1024;
 
 Nanos pause_after(std::uint64_t bytes, Nanos after_full_file) {
@@ -35,9 +38,10 @@ Nanos pause_after(std::uint64_t bytes, Nanos after_full_file) {
 
 }  // namespace
 
-void Keeper::Appends::add(StreamId stream, std::uint64_t position, Bytes payload) {
-  all.push_back({stream, position, payload.size()});
-  payloads.append_range(payload);
+void Keeper::Appends::add(StreamId stream, std::uint64_t position, const machine::EntryRun& entries,
+                          std::uint64_t count) {
+  all.push_back({stream, position, count, entries.first.size(), entries.others.size()});
+  payloads.append_range(entries.bytes());
 }
 
 // ---- in the log writer's thread ----
@@ -54,8 +58,11 @@ void Keeper::Work::run(FileSystem& files) {
   const std::size_t files_before = store->files();
   Bytes payloads = appends.payloads;
   for (const Appends::One& one : appends.all) {
-    store->append(one.stream, one.position, payloads.first(one.size));
-    payloads = payloads.subspan(one.size);
+    store->append(
+        one.stream, one.position,
+        {payloads.first(one.first_size), payloads.subspan(one.first_size, one.others_size)},
+        one.count);
+    payloads = payloads.subspan(one.first_size + one.others_size);
   }
   forget_deleted();
   // Files go faster than they come.
@@ -139,8 +146,8 @@ void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
   in_log_.add(index, news);
   comparison_.on_change();
   for (const auto& one : news.appended) {
-    appends_.add(one.stream, one.position, one.payload);
-    applied_bytes_ += one.payload.size();
+    appends_.add(one.stream, one.position, one.entries, one.count);
+    applied_bytes_ += one.entries.bytes().size() - (one.count - 1) * machine::EntryRun::kSizeBytes;
   }
   for (const auto& one : news.deleted) note_deleted(one.stream, one.range);
   erased_.append_range(news.erased);
@@ -178,6 +185,19 @@ void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::
     remote_.on_entries(from, message, now);
     fetch_for_walk(now);
   }
+}
+
+void Keeper::read(Read read) {
+  if (read.purpose == Read::Purpose::kProgram) {
+    in_log_.forget_before(host_.log_first());
+    read.items.swap(spare_items_);
+    in_log_.serve(read, errand_.items_bytes_max);
+    if (read.count > 0) host_.on_read(read);
+    read.items.clear();
+    read.items.swap(spare_items_);
+    if (read.count > 0) return;
+  }
+  reads_.push_back(std::move(read));
 }
 
 bool Keeper::wants_backup_read() const {
@@ -343,12 +363,15 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
     errand_.reads.push_back(std::move(reads_.front()));
   }
   server_.take_reads(errand_.reads);
-  if (appends_.all.empty() && !errand_.compacts && errand_.reads.empty() && !errand_.check &&
+  if (!appends_.all.empty()) store_at_ = std::min(store_at_, now + kGatherTime);
+  const bool stores = now >= store_at_ || appends_.payloads.size() >= kGatheredBytes;
+  if (!stores && !errand_.compacts && errand_.reads.empty() && !errand_.check &&
       errand_.sheds.empty() && errand_.digests.empty() && !tidies && !flushes && !errand_.scrubs &&
       !is_tidying_ && errand_.drops.empty()) {
     return nullptr;
   }
   std::swap(errand_.appends, appends_);
+  store_at_ = kNever;
   errand_.distrusted = std::exchange(distrusted_, {});
   errand_.retained.reset();
   if (tidies) tidy_at_ = now + kTidyInterval;
@@ -433,8 +456,8 @@ void Keeper::on_remote_read(Read read) {
 Nanos Keeper::next_deadline() const {
   const Nanos of_peers = std::min(remote_.next_deadline(), server_.next_deadline());
   if (is_out_) return of_peers;
-  return std::min({of_peers, copies_at_, scrub_at_, compact_at_, tidy_at_, walk_.next_deadline(),
-                   comparison_.next_deadline()});
+  return std::min({of_peers, store_at_, copies_at_, scrub_at_, compact_at_, tidy_at_,
+                   walk_.next_deadline(), comparison_.next_deadline()});
 }
 
 // ---- who keeps what ----
@@ -507,7 +530,8 @@ void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
   if (walk_.is_done() || (is_tidying_ && deleted_from_)) return;
   errand_.check = walk_.poll(streams, !has_unwritten_ && free_bytes_ >= kReserveBytes / 2, now,
                              [this](StreamId stream, const machine::LogItem& item) {
-                               appends_.add(stream, item.position.value, item.payload);
+                               appends_.add(stream, item.position.value, {item.payload, {}});
+                               store_at_ = {};
                              });
   fetch_for_walk(now);
   if (!walk_.is_done()) return;
@@ -531,7 +555,8 @@ void Keeper::refill_from_log(Walk::Check& check) {
             .gap_until = check.gap_until};
   in_log_.serve(read, errand_.items_bytes_max);
   machine::for_each_item<machine::LogItem>(read.items, [&](const machine::LogItem& item) {
-    appends_.add(check.stream, item.position.value, item.payload);
+    appends_.add(check.stream, item.position.value, {item.payload, {}});
+    store_at_ = {};
     return true;
   });
   check.held_until += read.count;

@@ -54,8 +54,8 @@ class Keeper {
   // Any but a greeting, a survey or a report.
   void on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
                   Nanos now);
-  // Host::on_read() gets it later.
-  void read(Read read) { reads_.push_back(std::move(read)); }
+  // Host::on_read() gets it later. A program's read of entries in the log ends before this returns.
+  void read(Read read);
   // A further read of a backup would not have to wait behind others.
   bool wants_backup_read() const;
   std::size_t items_bytes_max() const { return errand_.items_bytes_max; }
@@ -107,13 +107,14 @@ class Keeper {
   struct Appends {
     struct One {
       StreamId stream;
-      std::uint64_t position;
-      std::size_t size;
+      std::uint64_t position, count;
+      std::size_t first_size, others_size;
     };
     std::vector<One> all;
     std::vector<std::byte> payloads;
 
-    void add(StreamId stream, std::uint64_t position, Bytes payload);
+    void add(StreamId stream, std::uint64_t position, const machine::EntryRun& entries,
+             std::uint64_t count = 1);
   };
   struct PeerRoom {
     std::uint64_t free_bytes;
@@ -185,6 +186,7 @@ class Keeper {
   Walk walk_;
   Comparison comparison_;
   LogCopies in_log_;
+  std::vector<std::byte> spare_items_;  // for the next read from there
   bool awaits_flush_ = false;           // of what the walk has found
   Nanos whole_at_;                      // the last time
   Nanos copies_at_ = kNever;            // kNever: all members keep all streams
@@ -192,6 +194,7 @@ class Keeper {
 
   // For the next errand.
   Appends appends_;
+  Nanos store_at_ = kNever;  // when those go to the store, unless they are many
   absl::btree_map<StreamId, std::uint64_t> drops_;
   machine::DeletedRanges deleted_;
   std::vector<machine::StreamNews::Deleted> erased_;

@@ -5,15 +5,10 @@
 namespace ringroad::stream {
 
 void LogCopies::add(raft::Index index, const machine::StreamNews& news) {
-  constexpr std::ptrdiff_t kSizeBytes = 4;  // before the payload of an EntryItem
-  const auto end_of = [](const auto& one) { return one.payload.data() + one.payload.size(); };
-  for (auto last = news.appended.begin(); last != news.appended.end(); ++last) {
-    if (last->owned.size() > 0) continue;
-    const auto first = last;
-    while (last + 1 != news.appended.end() && last[1].payload.data() - end_of(*last) == kSizeBytes)
-      ++last;
-    const Key key{last->stream, last->position};
-    runs_[key] = {first->position, first->payload, {end_of(*first), end_of(*last)}};
+  for (const machine::StreamNews::Appended& run : news.appended) {
+    if (run.owned.size() > 0) continue;
+    const Key key{run.stream, run.position + run.count - 1};
+    runs_[key] = {run.position, run.entries};
     by_index_.emplace_back(index, key);
   }
 }
@@ -33,16 +28,15 @@ void LogCopies::serve(Read& read, std::size_t items_bytes_max) const {
     return;
   }
   bool has_room = true;
-  const auto take = [&](const machine::EntryItem& entry) {
-    const machine::LogItem item{machine::LogPosition{position++}, entry.payload};
+  const auto take = [&](machine::Bytes payload) {
+    const machine::LogItem item{machine::LogPosition{position++}, payload};
     if (item.position.value >= read.first) has_room = read.add(item, items_bytes_max);
     return has_room;
   };
   for (; has_room && run != runs_.end() && run->first.first == read.stream &&
          run->second.first == position;
        ++run) {
-    if (take({run->second.payload}))
-      machine::for_each_item<machine::EntryItem>(run->second.others, take);
+    run->second.entries.for_each(take);
   }
 }
 

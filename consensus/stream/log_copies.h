@@ -1,5 +1,5 @@
-// Where the log in memory still has the entries of streams. They are a further copy of the newest
-// entries, for when the files are damaged.
+// Where the log in memory still has the entries of streams. Readers that keep up get them from
+// here, and so does a repair of damaged files.
 //
 // Pure; the replica's thread's.
 #pragma once
@@ -17,18 +17,16 @@ class LogCopies {
   void add(raft::Index index, const machine::StreamNews& news);
   // Call it before each serve().
   void forget_before(raft::Index first);
-  // For a read that is lacking: gives it entries, or ends its gap where the log has some.
+  // Gives the read entries, or ends its gap where the log has some.
   void serve(Read& read, std::size_t items_bytes_max) const;
   std::uint64_t memory_bytes() const { return by_index_.size() * kRunBytes; }
 
  private:
   static constexpr std::uint64_t kRunBytes = 144;  // in both containers, with half-empty nodes
 
-  // Entries that follow each other in one command.
   struct Run {
     std::uint64_t first = 0;
-    machine::Bytes payload;  // of the first
-    machine::Bytes others;   // a row of machine::EntryItem
+    machine::EntryRun entries;
   };
   using Key = std::pair<machine::StreamId, std::uint64_t>;  // with the last position
 

@@ -252,6 +252,36 @@ void Store::append(StreamId stream, std::uint64_t position, Bytes payload) {
                 Bytes(segment.unwritten).last(kEntryHeadBytes + payload.size()));
 }
 
+// Once an entry has gone to the end of a stream's last file, the next ones follow without a search.
+void Store::append(StreamId stream, std::uint64_t position, machine::EntryRun entries,
+                   std::uint64_t count) {
+  using machine::EntryRun;
+  for (const std::uint64_t end = position + count;;) {
+    append(stream, position++, entries.first);
+    if (position == end) return;
+    const Place place = place_of(stream, position);
+    if (place != segments_.end() && place->second.grows && !place->second.unwritten.empty() &&
+        place->first.second + place->second.entries == position &&
+        next_file_at(stream, position) == kNoPosition) {
+      Segment& segment = place->second;
+      std::size_t used = segment.unwritten.size();
+      segment.unwritten.resize(used + entries.others.size() +
+                               (end - position) * (kEntryHeadBytes - EntryRun::kSizeBytes));
+      for (; position != end && segment.bytes < kFileBytes; ++position) {
+        entries = EntryRun::of_row(entries.others);
+        const auto to =
+            std::span(segment.unwritten).subspan(used, kEntryHeadBytes + entries.first.size());
+        write_entry(stream, position, entries.first, to.data());
+        segment.count(segment.entries, segment.bytes, to);
+        used += to.size();
+      }
+      segment.unwritten.resize(used);
+      if (position == end) return;
+    }
+    entries = EntryRun::of_row(entries.others);
+  }
+}
+
 bool Store::has_payload(StreamId stream, std::uint64_t position, Bytes payload) {
   std::vector<std::byte> item;
   return read(stream, position, position, payload.size(), item) == 1 &&

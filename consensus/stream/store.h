@@ -35,6 +35,9 @@ class Store {
 
   // The entry can be read after the next write().
   void append(StreamId stream, std::uint64_t position, Bytes payload);
+  // The same for `count` entries from that position on.
+  void append(StreamId stream, std::uint64_t position, machine::EntryRun entries,
+              std::uint64_t count);
   // Writes what was appended. False: some of it found no room.
   bool write();
   // Removes the files that hold nothing from `first` on, up to `files_max`. Returns how many.

@@ -1,5 +1,6 @@
 #include "consensus/stream/stream_file.h"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <charconv>
@@ -23,10 +24,9 @@ constexpr std::size_t kPrefixStepBytes = 64;
 
 std::uint32_t crc_of_front(StreamId stream, std::uint64_t position, std::size_t payload_bytes) {
   std::array<std::byte, 20> front;
-  Writer writer(front);
-  writer.number(stream.value);
-  writer.number(position);
-  writer.number(static_cast<std::uint32_t>(payload_bytes));
+  store_le(front.data(), stream.value);
+  store_le(front.data() + 8, position);
+  store_le(front.data() + 16, static_cast<std::uint32_t>(payload_bytes));
   return crc32c(front);
 }
 
@@ -62,7 +62,7 @@ std::uint32_t difference_before(std::uint32_t difference, std::size_t bytes) {
 
 bool is_possible(std::size_t entry_bytes, std::size_t bytes_left) {
   return entry_bytes >= kSmallestEntryBytes && entry_bytes <= bytes_left &&
-         entry_bytes <= kEntryHeadBytes + machine::kPayloadBytesMax;
+         entry_bytes <= kEntryHeadBytes + machine::kEntryBytesMax;
 }
 
 }  // namespace
@@ -84,14 +84,17 @@ std::uint32_t crc_of(StreamId stream, std::uint64_t position, Bytes payload) {
   return crc32c_extend(crc_of_front(stream, position, payload.size()), payload);
 }
 
+void write_entry(StreamId stream, std::uint64_t position, Bytes payload, std::byte* to) {
+  store_le(to, crc_of(stream, position, payload));
+  store_le(to + 4, static_cast<std::uint32_t>(payload.size()));
+  std::ranges::copy(payload, to + kEntryHeadBytes);
+}
+
 void append_entry(StreamId stream, std::uint64_t position, Bytes payload,
                   std::vector<std::byte>& file) {
-  std::array<std::byte, kEntryHeadBytes> head;
-  Writer writer(head);
-  writer.number(crc_of(stream, position, payload));
-  writer.number(static_cast<std::uint32_t>(payload.size()));
-  file.append_range(head);
-  file.append_range(payload);
+  const std::size_t before = file.size();
+  file.resize(before + kEntryHeadBytes + payload.size());
+  write_entry(stream, position, payload, &file[before]);
 }
 
 void append_filler(StreamId stream, std::uint64_t position, std::vector<std::byte>& file) {

@@ -27,8 +27,7 @@ using FileKey = std::pair<StreamId, std::uint64_t>;  // with the first position
 inline constexpr std::size_t kEntryHeadBytes = 8;
 inline constexpr std::size_t kItemHeadBytes = 16;     // of a LogItem, as which an entry is read
 inline constexpr std::uint32_t kFileBytes = 4 << 20;  // a file this large takes no further entry
-inline constexpr std::size_t kFileBytesMax =
-    kFileBytes + kEntryHeadBytes + machine::kPayloadBytesMax;
+inline constexpr std::size_t kFileBytesMax = kFileBytes + kEntryHeadBytes + machine::kEntryBytesMax;
 
 std::string file_name_of(const FileKey& key);
 // Nothing if that is no file of a stream.
@@ -42,6 +41,8 @@ constexpr std::uint32_t digest_of_crc(std::uint32_t crc) {
   return (crc ^ crc >> 15) * 0x85ebca6b;
 }
 
+// `to` has room for the head and the payload.
+void write_entry(StreamId stream, std::uint64_t position, Bytes payload, std::byte* to);
 void append_entry(StreamId stream, std::uint64_t position, Bytes payload,
                   std::vector<std::byte>& file);
 // Stands for an entry that is missing: the smallest size, and a wrong CRC.

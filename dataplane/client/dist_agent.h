@@ -528,10 +528,20 @@ DIST_NET_API dist_agent_error_t dist_agent_receipts(dist_agent_t* agent, uint32_
  * DIST_AGENT_RECEIPT with its position, or with an error; a topic must be declared. With
  * DIST_AGENT_NOT_LAST the position is the last one. A live post gives none, and `receipts` may be
  * NULL for it. `*taken` says how many were taken, from the first on. DIST_AGENT_FULL: the next one
- * finds no room now; try again after a millisecond. */
+ * finds no room now; try again after a millisecond.
+ *
+ * When a post fails because its patience is over, the later ones of these receipts into the same
+ * stream fail with it, up to the first one that is posted after that receipt was taken. Only an
+ * unbroken prefix of them can have been stored. */
 DIST_NET_API dist_agent_error_t dist_agent_post(dist_agent_t* agent, const dist_agent_post_t* posts,
                                                 size_t count, dist_agent_source_t* receipts,
                                                 size_t* taken);
+/* Waits until no post of these receipts can be stored any more, not even one that has failed. Then
+ * `*token` is that of the last one that was stored, so a writer with one stream can continue behind
+ * it. DIST_AGENT_NOT_FOUND: none was. DIST_AGENT_TIMEOUT: ask again. DIST_AGENT_UNAVAILABLE: the
+ * cluster no longer knows, since it was restored or the agent was silent for a minute. */
+DIST_NET_API dist_agent_error_t dist_agent_last_stored(dist_agent_source_t* receipts,
+                                                       int64_t timeout_ms, uint64_t* token);
 
 /* As dist_agent_submit_with(), dist_agent_send() or dist_agent_publish_with(), by `kind`, but it
  * copies the entries and does not wait. `receipt` gives one DIST_AGENT_RECEIPT: its `error`, with

@@ -146,7 +146,17 @@ dist_agent_error_t visit_streams(Agent& agent, const std::string& first, const s
 dist_agent_error_t check_changeable(const dist_agent_stream_t& kind, const char* name) {
   if (const auto error = check_stream(kind, name)) return error;
   if (kind != DIST_AGENT_TOPIC || name != kOrderedLogTopic) return DIST_AGENT_OK;
-  return invalid("ringroad.log is the ordered log: it can only be published to, and followed");
+  return invalid(
+      "ringroad.log is the ordered log: it can only be published to, followed, and given a limit "
+      "in bytes");
+}
+
+bool limits_ordered_log(const dist_agent_stream_t& kind, const char* name,
+                        const dist_agent_keep_t* keep) {
+  return check_stream(kind, name) == DIST_AGENT_OK && kind == DIST_AGENT_TOPIC &&
+         name == kOrderedLogTopic && keep != nullptr &&
+         check_enum(keep->when_full, 0, "when_full") == DIST_AGENT_OK &&
+         settings_in(*keep, kind) == machine::kSetsBytes;
 }
 
 dist_agent_error_t read_options(const dist_agent_write_t* asked, std::size_t count,
@@ -189,11 +199,13 @@ dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t k
                                       const char* name, const dist_agent_keep_t* keep,
                                       int64_t timeout_ms) {
   return with_agent(agent_of(agent), [&](Agent& self) {
-    if (const auto error = check_changeable(kind, name)) return error;
+    const bool is_of_log = limits_ordered_log(kind, name, keep);
+    if (const auto error = is_of_log ? DIST_AGENT_OK : check_changeable(kind, name)) return error;
     const std::string stream = stream_name(kind, name);
     machine::Keep kept = default_keep(stream);
     if (const auto error = read_keep(keep ? *keep : dist_agent_keep_t{}, kind, kept)) return error;
     const Nanos deadline = deadline_in(timeout_ms);
+    if (is_of_log) return limit_ordered_log(self, kept.bytes_max, deadline);
     if (const auto error = declare(self, stream, kept, deadline)) return error;
     const std::uint32_t settings = keep ? settings_in(*keep, kind) : 0;
     return settings == 0 ? DIST_AGENT_OK : configure(self, stream, kept, settings, deadline);
@@ -360,6 +372,14 @@ dist_agent_error_t dist_agent_receipts(dist_agent_t* agent, uint32_t patience_ms
                                        dist_agent_source_t** receipts) {
   return make_source(agent, receipts, [&](Agent& self, SourceOut out) {
     return await_receipts(self, milliseconds(patience_ms), out);
+  });
+}
+
+dist_agent_error_t dist_agent_last_stored(dist_agent_source_t* receipts, int64_t timeout_ms,
+                                          uint64_t* token) {
+  return with_agent(agent_of(receipts), [&](Agent&) {
+    if (token == nullptr) return null_pointer();
+    return last_stored(*receipts->source, deadline_in(timeout_ms), *token);
   });
 }
 

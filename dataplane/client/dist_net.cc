@@ -15,6 +15,7 @@
 #include "dataplane/client/dist_registry.h"
 #include "dataplane/client/error.h"
 #include "dataplane/client/guard.h"
+#include "dataplane/client/proposer.h"
 
 using namespace ringroad::client;
 
@@ -26,10 +27,7 @@ struct Default {
   bool is_initialised = false;
   ConfigFile where;
   std::unique_ptr<dist_net_context> context;
-  // For dist_net_propose(), which makes a registry handle at its first call.
-  std::mutex registry_mutex;
-  std::unique_ptr<dist_registry_t, decltype(&dist_registry_close)> registry{nullptr,
-                                                                            &dist_registry_close};
+  ringroad::client::Proposer proposer;
 };
 
 Default& default_state() {
@@ -83,8 +81,7 @@ bool read_options(const dist_net_options_t* given, dist_net_options_t& options) 
                      [](std::byte value) { return value == std::byte{}; });
 }
 
-dist_net_error_t propose(dist_registry_t* registry, const void* data, std::size_t size,
-                         std::uint32_t timeout_ms) {
+dist_net_error_t result_of_proposal(dist_registry_error_t error) {
   static constexpr std::pair<dist_registry_error_t, dist_net_error_t> kErrors[] = {
       {DIST_REGISTRY_TIMED_OUT, DIST_NET_TIMEOUT},
       {DIST_REGISTRY_SESSION_UNKNOWN, DIST_NET_TIMEOUT},
@@ -99,8 +96,6 @@ dist_net_error_t propose(dist_registry_t* registry, const void* data, std::size_
       {DIST_REGISTRY_TOO_LARGE, DIST_NET_TOO_LARGE},
       {DIST_REGISTRY_DISCONNECTED, DIST_NET_DISCONNECTED},
       {DIST_REGISTRY_NO_MEMORY, DIST_NET_NO_MEMORY}};
-  const dist_registry_error_t error =
-      dist_registry_append(registry, data, size, timeout_ms, nullptr);
   if (error == DIST_REGISTRY_OK) return DIST_NET_SUCCESS;
   const auto* const row =
       std::ranges::find(kErrors, error, [](const auto& one) { return one.first; });
@@ -168,7 +163,7 @@ dist_net_error_t dist_net_start(const char* bind_address, uint16_t bind_port) {
 dist_net_error_t dist_net_stop(void) {
   Default& state = default_state();
   if (state.context == nullptr) return fail(DIST_NET_NOT_STARTED);
-  state.registry.reset();
+  state.proposer.close();
   prepare_to_close(state.context.get());
   state.context.reset();
   return DIST_NET_SUCCESS;
@@ -176,7 +171,7 @@ dist_net_error_t dist_net_stop(void) {
 
 void dist_net_shutdown(void) {
   Default& state = default_state();
-  state.registry.reset();
+  state.proposer.close();
   prepare_to_close(state.context.get());
   state.context.reset();
   state.where = {};
@@ -261,15 +256,9 @@ dist_net_error_t dist_net_propose(const void* data, size_t data_size, uint32_t t
   return guarded([&] {
     if (find_context(nullptr) == nullptr) return last();
     if (data == nullptr && data_size != 0) return fail(DIST_NET_INVALID_ARGUMENT);
-    Default& state = default_state();
-    const std::scoped_lock lock{state.registry_mutex};
-    if (state.registry == nullptr) {
-      dist_registry_t* registry = nullptr;
-      const dist_net_error_t error = dist_registry_open(nullptr, &registry);
-      if (error != DIST_NET_SUCCESS) return error;
-      state.registry.reset(registry);
-    }
-    return propose(state.registry.get(), data, data_size, timeout_ms);
+    ringroad::client::Proposer& proposer = default_state().proposer;
+    if (const dist_net_error_t error = proposer.open(); error != DIST_NET_SUCCESS) return error;
+    return result_of_proposal(proposer.propose(data, data_size, timeout_ms));
   });
 }
 

@@ -238,8 +238,8 @@ DIST_NET_API uint32_t dist_net_broadcast_message(uint32_t message_type, const vo
                                                  size_t payload_size, uint32_t priority);
 
 /* Appends the data to the cluster's ordered log (dist_registry.h reads it, and says how much it
- * keeps: 64 MiB of all programs). BLOCKS until a majority of the nodes has it on disk. After these
- * errors the data may be in the log, or get there later:
+ * keeps). BLOCKS until a majority of the nodes has it on disk; threads that call it at the same
+ * time share that wait. After these errors the data may be in the log, or get there later:
  *   DIST_NET_TIMEOUT        `timeout_ms` is over
  *   DIST_NET_DISCONNECTED   the dataplane is gone
  *   DIST_NET_NO_CONSENSUS   the node is no member and has found none, or its consensus stopped

@@ -427,11 +427,12 @@ dist_registry_error_t dist_registry_put_async(dist_registry_t* registry, const v
                                               size_t key_size, const void* value, size_t value_size,
                                               uint64_t lease, uint32_t timeout_ms, uint64_t token) {
   return with_registry(registry, [&] {
-    return registry->start_write({.request = {.kind = machine::Kind::kPut,
-                                              .key = bytes_of(key, key_size),
-                                              .value = bytes_of(value, value_size),
-                                              .lease = machine::LeaseId{lease}}},
-                                 timeout_ms, token);
+    return registry->start_write({.is_put = true,
+                                  .key = bytes_of(key, key_size),
+                                  .value = bytes_of(value, value_size),
+                                  .lease = machine::LeaseId{lease},
+                                  .token = token},
+                                 timeout_ms);
   });
 }
 
@@ -439,9 +440,44 @@ dist_registry_error_t dist_registry_propose_async(dist_registry_t* registry, con
                                                   size_t size, uint32_t timeout_ms,
                                                   uint64_t token) {
   return with_registry(registry, [&] {
-    return registry->start_write(
-        {.request = {.kind = machine::Kind::kAppend, .value = bytes_of(data, size)}}, timeout_ms,
-        token);
+    return registry->start_write({.value = bytes_of(data, size), .token = token}, timeout_ms);
+  });
+}
+
+dist_registry_error_t dist_registry_set_window(dist_registry_t* registry, uint32_t writes_max,
+                                               size_t bytes_max) {
+  return with_registry(registry, [&] {
+    if (writes_max == 0 || bytes_max == 0) return DIST_REGISTRY_INVALID_ARGUMENT;
+    registry->set_window(writes_max, bytes_max);
+    return DIST_REGISTRY_OK;
+  });
+}
+
+dist_registry_error_t dist_registry_last_stored(dist_registry_t* registry, uint32_t timeout_ms,
+                                                uint64_t* token) {
+  return with_registry(registry, [&] {
+    return token == nullptr ? DIST_REGISTRY_INVALID_ARGUMENT
+                            : registry->last_stored(timeout_ms, *token);
+  });
+}
+
+int dist_registry_event_fd(dist_registry_t* registry) {
+  return registry == nullptr || registry->is_of_parent() ? -1 : registry->event_fd();
+}
+
+int dist_registry_arm(dist_registry_t* registry, uint64_t position) {
+  int timeout_ms = 0;
+  with_registry(registry, [&] {
+    timeout_ms = registry->arm(position);
+    return DIST_REGISTRY_OK;
+  });
+  return timeout_ms;
+}
+
+void dist_registry_disarm(dist_registry_t* registry) {
+  with_registry(registry, [&] {
+    registry->disarm();
+    return DIST_REGISTRY_OK;
   });
 }
 
@@ -462,21 +498,10 @@ dist_registry_error_t dist_registry_read_log(dist_registry_t* registry, uint64_t
     if (entries == nullptr || count == nullptr || *count == 0) {
       return DIST_REGISTRY_INVALID_ARGUMENT;
     }
-    const std::uint32_t most = *count;
-    *count = 0;
-    const machine::Request request{
-        .kind = machine::Kind::kReadLog, .position = machine::LogPosition{position}, .limit = most};
-    Reply reply = await_news(registry, request, timeout_ms);
-    if (reply.error == DIST_REGISTRY_COMPACTED && compacted != nullptr) {
-      *compacted = reply.reader.answer().value;
-    }
-    machine::LogItem found;
-    while (reply.error == DIST_REGISTRY_OK && *count < most && reply.reader.take(found)) {
-      entries[(*count)++] = {.position = found.position.value,
-                             .data = found.payload.data(),
-                             .size = found.payload.size()};
-    }
-    return reply.error;
+    const auto read = registry->read_log(position, timeout_ms, {entries, std::exchange(*count, 0)});
+    if (read.error == DIST_REGISTRY_COMPACTED && compacted != nullptr) *compacted = read.compacted;
+    *count = read.count;
+    return read.error;
   });
 }
 

@@ -210,9 +210,10 @@ DIST_NET_API dist_registry_error_t dist_registry_watch(dist_registry_t* registry
 
 /* ---- The ordered log ------------------------------------------------------------------------ */
 
-/* One log for all programs of the cluster. It keeps the latest 65,536 entries, and at most 64 MiB,
- * with 64 bytes counted for each entry. So a program that appends much drops older entries of
- * others. What must stay belongs into keys.
+/* One log for all programs of the cluster. Under Raft it is on the members' disks, and keeps the
+ * latest 2 GiB, with 8 bytes counted for each entry. `ringroad topic declare ringroad.log
+ * --max-bytes N` changes that. The Byzantine mode keeps 65,536 entries and 64 MiB at most. So a
+ * program that appends much drops older entries of others. What must stay belongs into keys.
  *
  * Appends a payload to the cluster's log of applications; `position`, from 1 on, may be NULL. */
 DIST_NET_API dist_registry_error_t dist_registry_append(dist_registry_t* registry, const void* data,
@@ -224,6 +225,7 @@ typedef struct {
   size_t size;
 } dist_registry_entry_t;
 /* Up to `*count` entries from `position` on, waited for; `*count` 0 when there were none in time.
+ * They are committed, and come from this node's own copy, which may lack the very latest ones.
  * DIST_REGISTRY_COMPACTED: `*compacted` (may be NULL) is the last position that is gone. */
 DIST_NET_API dist_registry_error_t dist_registry_read_log(dist_registry_t* registry,
                                                           uint64_t position, uint32_t timeout_ms,
@@ -234,14 +236,26 @@ DIST_NET_API dist_registry_error_t dist_registry_read_log(dist_registry_t* regis
 
 /* These start a write and return at once, so that many writes share a round trip and a flush. They
  * copy their bytes. After DIST_REGISTRY_OK, dist_registry_poll_writes() reports the write exactly
- * once. After any error nothing was started. DIST_REGISTRY_BUSY: the handle has
- * DIST_REGISTRY_WRITES_MAX writes that are not reported yet. The first write of a handle waits up
- * to 2 s for its session.
+ * once. After any error nothing was started. DIST_REGISTRY_BUSY: the handle's window is full, which
+ * by default is DIST_REGISTRY_WRITES_MAX writes that are not reported yet. The first write of a
+ * handle waits up to 2 s for its session.
  *
- * Writes in flight may take effect in another order than they were started, as when the leader
- * changes. They are retried and time out only during calls on their handle, so poll well within
- * `timeout_ms`. Closing the handle leaves open whether they take effect. */
+ * A lone write leaves at once. Writes that are started while others are in flight gather in a
+ * batch. They are sent, retried and time out only during calls on their handle, so poll well within
+ * `timeout_ms`. Closing the handle leaves open whether they take effect.
+ *
+ * The writes of a handle take effect in the order in which they were started, also when the leader
+ * changes. A blocking write waits for the pipelined ones before it. A write that the cluster
+ * refuses, with an error above 0, does not affect the others. After an error below 0 or
+ * DIST_REGISTRY_SESSION_UNKNOWN, all later writes fail in the same way, up to the first one that is
+ * started after that error was polled. Only an unbroken prefix of them can have been stored. */
 #define DIST_REGISTRY_WRITES_MAX 1024u
+
+/* Sets the window: the most writes that are not reported yet, and the most bytes of those that have
+ * not ended. A write counts with its key, its value and up to 14 bytes; a lone one always fits. By
+ * default the bytes have no limit. */
+DIST_NET_API dist_registry_error_t dist_registry_set_window(dist_registry_t* registry,
+                                                            uint32_t writes_max, size_t bytes_max);
 
 /* As dist_registry_put(). */
 DIST_NET_API dist_registry_error_t dist_registry_put_async(dist_registry_t* registry,
@@ -258,7 +272,7 @@ typedef struct {
   uint64_t token;
   dist_registry_error_t error; /* what the blocking function would have returned */
   uint64_t revision;           /* the registry's, after it */
-  uint64_t version;            /* of a put's key; else 0 */
+  uint64_t version;            /* of a put's key; else 0, as when the first answer was lost */
   uint64_t position;           /* of a proposal in the ordered log; else 0 */
 } dist_registry_write_t;
 /* Reports up to `*count` writes that have ended; `*count` becomes how many. Waits up to `wait_ms`
@@ -267,6 +281,25 @@ DIST_NET_API dist_registry_error_t dist_registry_poll_writes(dist_registry_t* re
                                                              uint32_t wait_ms,
                                                              dist_registry_write_t* writes,
                                                              uint32_t* count);
+/* Waits until no pipelined write can take effect any more, not even one that has timed out. Then
+ * `*token` is that of the last one that was stored, so a writer can continue behind it.
+ * DIST_REGISTRY_NOT_FOUND: none was. DIST_REGISTRY_TIMED_OUT: ask again.
+ * DIST_REGISTRY_SESSION_UNKNOWN: the cluster no longer knows, since it was restored or the handle
+ * was silent for a minute. */
+DIST_NET_API dist_registry_error_t dist_registry_last_stored(dist_registry_t* registry,
+                                                             uint32_t timeout_ms, uint64_t* token);
+
+/* ---- An event loop -------------------------------------------------------------------------- */
+
+/* A descriptor to poll for reading (never read it), or -1. With that of dist_net_event_fd(), one
+ * thread can wait for entries, reports of writes and messages together. */
+DIST_NET_API int dist_registry_event_fd(dist_registry_t* registry);
+/* Call it before sleeping. The descriptor then wakes you for a report, or for the log's entry at
+ * `position` (0: none). Returns how many milliseconds you may sleep; 0 if there is work already.
+ * Afterwards call dist_registry_disarm() in either case. Then dist_registry_poll_writes(), and
+ * dist_registry_read_log() at that position, return without blocking if their timeout is 0. */
+DIST_NET_API int dist_registry_arm(dist_registry_t* registry, uint64_t position);
+DIST_NET_API void dist_registry_disarm(dist_registry_t* registry);
 
 /* ---- The cluster ---------------------------------------------------------------------------- */
 

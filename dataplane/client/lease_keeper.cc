@@ -1,7 +1,6 @@
 #include "dataplane/client/lease_keeper.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 
 #include "dataplane/client/registry.h"
@@ -18,27 +17,24 @@ constexpr std::int64_t kRenewalsInTime = 4;
 constexpr Nanos kRenewalPatienceLeast = milliseconds(100), kRenewalPatienceMost = seconds(2);
 constexpr Nanos kRenewalPause = milliseconds(20);  // after one that failed
 // While renewals are in flight, the thread looks for new leases so often.
-constexpr std::uint32_t kPollMs = 10;
+constexpr Nanos kPollTime = milliseconds(10);
 
 dist_registry_error_t start_renewal(dist_registry_t& registry, std::uint64_t lease,
                                     Nanos interval) noexcept {
   const Nanos patience = std::clamp(interval, kRenewalPatienceLeast, kRenewalPatienceMost);
   try {
-    const machine::Request request{.kind = machine::Kind::kKeepLease,
-                                   .lease = machine::LeaseId{lease}};
-    return registry.start_write({.request = request, .flags = host::kGoesOn},
-                                static_cast<std::uint32_t>(patience.count / 1'000'000), lease);
+    registry.start_renewal(machine::LeaseId{lease}, patience);
+    return DIST_REGISTRY_OK;
   } catch (const std::exception&) {
     return DIST_REGISTRY_NO_MEMORY;
   }
 }
 
-std::uint32_t poll_renewals(dist_registry_t& registry,
-                            std::span<dist_registry_write_t> ended) noexcept {
+std::vector<dist_registry::Renewal> poll_renewals(dist_registry_t& registry) noexcept {
   try {
-    return registry.poll_writes(ended, kPollMs);
+    return registry.poll_renewals(kPollTime);
   } catch (const std::exception&) {
-    return 0;
+    return {};
   }
 }
 
@@ -73,7 +69,6 @@ void LeaseKeeper::forget(std::uint64_t lease) {
 
 void LeaseKeeper::run() {
   std::unique_lock lock{mutex_};
-  std::array<dist_registry_write_t, 64> ended{};
   for (std::size_t in_flight = 0; !is_ending_;) {
     const Nanos now = monotonic_now();
     const auto next =
@@ -94,10 +89,10 @@ void LeaseKeeper::run() {
     }
     if (in_flight > 0) {
       lock.unlock();
-      const std::uint32_t count = poll_renewals(*registry_, ended);
+      const auto ended = poll_renewals(*registry_);
       lock.lock();
-      in_flight -= count;
-      for (const auto& one : std::span(ended).first(count)) on_renewed(one.token, one.error);
+      in_flight -= ended.size();
+      for (const auto& one : ended) on_renewed(one.lease.value, one.error);
     } else if (due == kNever) {
       changed_.wait(lock);
     } else if (now < due) {

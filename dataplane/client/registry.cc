@@ -24,7 +24,8 @@ constexpr Nanos kSlowWaitTime = seconds(5), kSlowPathAge = seconds(60);
 // Waits of at least this time, with shorter pauses between them, count as one long wait.
 constexpr Nanos kLoopTime = milliseconds(100);
 constexpr std::size_t kSlowWaitsMax = 64, kListingsMax = 64;
-constexpr std::uint32_t kWritesPerExchange = 64;
+// A shorter read of the log asks the leader, since the read ahead may be older than the call.
+constexpr std::uint32_t kReadAheadMsMin = 50;
 constexpr Nanos kReconnectPause = milliseconds(20);
 
 // Empty if it has no encoding. The client refuses such a query.
@@ -47,9 +48,16 @@ bool continue_if_quiet(const RegistryEnd& end, machine::Request& request) {
   return true;
 }
 
+std::size_t message_bytes_max_of(dist_net_context_t* context) {
+  dist_net_node_info_t info{};
+  (void)dist_net_get_node_info(context, &info);  // without an answer, no write shares a batch
+  return info.message_bytes_max;
+}
+
 }  // namespace
 
-dist_registry::dist_registry(dist_net_context_t* context) : context_(context) {}
+dist_registry::dist_registry(dist_net_context_t* context)
+    : context_(context), writes_(client_, message_bytes_max_of(context)) {}
 
 dist_registry::~dist_registry() {
   if (is_of_parent()) {
@@ -66,24 +74,22 @@ RegistryEnd dist_registry::ask(const RegistryQuestion& question, std::uint32_t t
   if (!machine::is_query(question.request.kind) && context_->is_attached()) context_->check_alive();
   reason_.clear();
   client_.forget(0, 1);  // an exception may have left one
-  client_.ask(question, 0, monotonic_now() + milliseconds(timeout_ms));
-  std::optional<RegistryEnd> end;
-  const client::TakeEnd take = [&](const RegistryEnd& ended) {
-    if (ended.tag != 0) return on_other_ended(ended);
-    body_.assign_range(ended.body);
-    end = ended;
-    end->body = body_;
-  };
-  for (;;) {
-    const bool is_attached = client::exchange(context_, client_, take);
-    if (end) break;
-    wait(is_attached);
+  const Nanos deadline = monotonic_now() + milliseconds(timeout_ms);
+  const machine::Kind kind = question.request.kind;
+  const bool keeps_order =
+      kind != machine::Kind::kNone && !machine::is_query(kind) && kind != machine::Kind::kKeepLease;
+  if (keeps_order && !writes_.is_settled() &&
+      !drive(deadline, [this] { return writes_.is_settled(); })) {
+    return {.error = DIST_REGISTRY_TIMED_OUT};
   }
-  if (question.verb == host::RegistryVerb::kAsk && !end->body.empty()) {
-    revision_ = end->reader().answer().revision.value;
-    reason_ = reason_of(*end);
+  end_.reset();
+  client_.ask(question, 0, deadline);
+  drive(kNever, [this] { return end_.has_value(); });
+  if (question.verb == host::RegistryVerb::kAsk && !end_->body.empty()) {
+    revision_ = end_->reader().answer().revision.value;
+    reason_ = reason_of(*end_);
   }
-  return *end;
+  return *end_;
 }
 
 // A program that waits in short calls, to see a signal in between, would read at the leader in
@@ -132,21 +138,15 @@ RegistryEnd dist_registry::await_slow_news(const machine::Request& request, Nano
       client_.forget(slow_waits_.front().tag, 1);
       slow_waits_.pop_front();
     }
-    at = slow_waits_.insert(at, {++last_wait_tag_, std::move(bytes)});
+    at = slow_waits_.insert(at, {++last_tag_, std::move(bytes)});
     // A watch from now on learns where that is before it waits.
     const bool waits = !is_watch || from.number != 0;
     client_.ask({.request = request, .flags = waits ? host::kWaits : std::uint8_t{0}}, at->tag,
                 monotonic_now() + kSlowWaitTime);
   }
-  const client::TakeEnd take = [this](const RegistryEnd& end) {
-    if (end.tag != 0) on_other_ended(end);
-  };
-  for (;;) {
-    const bool is_attached = client::exchange(context_, client_, take);
-    if (at->end) break;
-    if (monotonic_now() >= deadline)
-      return {.error = is_attached ? DIST_REGISTRY_OK : DIST_REGISTRY_DISCONNECTED, .next = from};
-    wait(is_attached, deadline);
+  if (!drive(deadline, [&] { return at->end.has_value(); })) {
+    return {.error = context_->is_attached() ? DIST_REGISTRY_OK : DIST_REGISTRY_DISCONNECTED,
+            .next = from};
   }
   RegistryEnd end = *at->end;
   end.body = body_ = std::move(at->body);
@@ -157,8 +157,17 @@ RegistryEnd dist_registry::await_slow_news(const machine::Request& request, Nano
   return end;
 }
 
-void dist_registry::on_other_ended(const RegistryEnd& end) {
-  if (end.tag <= DIST_REGISTRY_WRITES_MAX) return on_write_ended(end);
+void dist_registry::on_end(const RegistryEnd& end) {
+  if ((end.tag & WritePipeline::kTagBit) != 0) return writes_.on_end(end, monotonic_now());
+  if (end.tag == client::LogReader::kTag) return log_.on_end(end);
+  if (end.tag == 0) {
+    body_.assign_range(end.body);
+    end_ = end;
+    end_->body = body_;
+    return;
+  }
+  if (const auto renewal = renewals_.extract(end.tag))
+    return ended_renewals_.push_back({renewal.mapped(), end.error});
   const auto at = std::ranges::find(slow_waits_, end.tag, &SlowWait::tag);
   if (at == slow_waits_.end()) return;
   at->end = end;
@@ -187,71 +196,140 @@ void dist_registry::keep_listing(Listing listing) {
   listings_.push_back(std::move(listing));
 }
 
-dist_registry_error_t dist_registry::start_write(const RegistryQuestion& question,
-                                                 std::uint32_t timeout_ms, std::uint64_t token) {
-  if (writes_in_flight() + ended_writes_.size() >= DIST_REGISTRY_WRITES_MAX) {
-    return DIST_REGISTRY_BUSY;
-  }
-  if (writes_in_flight() == 0 && context_->is_attached()) context_->check_alive();  // as in ask()
-  if (free_tags_.empty()) {
-    free_tags_.reserve(DIST_REGISTRY_WRITES_MAX);
-    tokens_.emplace_back();
-    free_tags_.push_back(tokens_.size());
-  }
+// ---- pipelined writes ----
+
+dist_registry_error_t dist_registry::start_write(const WritePipeline::Write& write,
+                                                 std::uint32_t timeout_ms) {
+  const bool is_alone = writes_.is_settled();
   const Nanos now = monotonic_now();
-  client_.ask(question, free_tags_.back(), now + milliseconds(timeout_ms));
-  tokens_[free_tags_.back() - 1] = token;
-  free_tags_.pop_back();
-  if (client_.has_session() && ++writes_started_ % kWritesPerExchange != 0) {
-    client::send_requests(context_, client_, now);
-  } else {
+  if (is_alone && context_->is_attached()) context_->check_alive();  // as in ask()
+  if (!writes_.add(write, now, milliseconds(timeout_ms))) return DIST_REGISTRY_BUSY;
+  if (is_alone && !client_.has_session()) {
     // The write leaves only once the session is open, and the program's next call may be far off.
-    drive_writes(
-        writes_in_flight() == 1 ? now + std::min(kSessionWait, milliseconds(timeout_ms)) : now,
-        [this] { return client_.has_session(); });
+    drive(now + std::min(kSessionWait, milliseconds(timeout_ms)),
+          [this] { return client_.has_session() || !writes_.has_unended(); });
+  } else if (now >= writes_.next_deadline()) {
+    exchange(false);
   }
   return DIST_REGISTRY_OK;
 }
 
-void dist_registry::on_write_ended(const RegistryEnd& end) {
-  dist_registry_write_t write{.token = tokens_[end.tag - 1], .error = end.error};
-  if (end.error == DIST_REGISTRY_OK) {
-    const machine::AnswerReader reader = end.reader();
-    revision_ = write.revision = reader.answer().revision.value;
-    (reader.kind() == machine::Kind::kPut ? write.version : write.position) = reader.answer().value;
-  } else if (end.error == DIST_REGISTRY_NO_ROOM) {
-    write_reason_ = reason_of(end);
-  }
-  free_tags_.push_back(end.tag);
-  ended_writes_.push_back(write);
-}
-
-void dist_registry::drive_writes(Nanos until, const std::function<bool()>& is_done) {
-  const client::TakeEnd take = [this](const RegistryEnd& end) {
-    if (end.tag != 0) on_other_ended(end);
-  };
-  for (bool is_last = writes_in_flight() == 0; !is_last;) {
-    is_last = monotonic_now() >= until;
-    const bool is_attached = client::exchange(context_, client_, take);
-    // A reply may have opened the session, or its window, for writes that wait.
-    if (is_attached) client::send_requests(context_, client_, monotonic_now());
-    if (is_done() || writes_in_flight() == 0) break;
-    wait(is_attached, until);
-  }
-}
-
 std::uint32_t dist_registry::poll_writes(std::span<dist_registry_write_t> writes,
                                          std::uint32_t wait_ms) {
-  drive_writes(monotonic_now() + milliseconds(wait_ms), [this] { return !ended_writes_.empty(); });
+  const auto is_done = [this] { return writes_.has_reports() || !writes_.has_unended(); };
+  if (!writes_.is_settled()) drive(monotonic_now() + milliseconds(wait_ms), is_done);
   // So the next call knows of a killed node, though this one has not waited.
-  if (ended_writes_.empty() && context_->is_attached()) context_->check_alive();
-  const auto count = static_cast<std::uint32_t>(std::min(writes.size(), ended_writes_.size()));
-  std::copy_n(ended_writes_.begin(), count, writes.begin());
-  const bool has_refusal = std::ranges::any_of(
-      writes.first(count), [](const auto& write) { return write.error == DIST_REGISTRY_NO_ROOM; });
-  reason_ = has_refusal ? write_reason_ : "";
-  ended_writes_.erase(ended_writes_.begin(), ended_writes_.begin() + count);
+  if (!writes_.has_reports() && context_->is_attached()) context_->check_alive();
+  const std::uint32_t count = writes_.take_reports(writes);
+  reason_.clear();
+  for (const dist_registry_write_t& write : writes.first(count)) {
+    if (write.error == DIST_REGISTRY_OK) revision_ = std::max(revision_, write.revision);
+    if (write.error == DIST_REGISTRY_NO_ROOM) reason_ = writes_.reason();
+  }
   return count;
+}
+
+dist_registry_error_t dist_registry::last_stored(std::uint32_t timeout_ms, std::uint64_t& token) {
+  const bool is_settled =
+      drive(monotonic_now() + milliseconds(timeout_ms), [this] { return writes_.is_settled(); });
+  return is_settled ? writes_.last_stored(token) : DIST_REGISTRY_TIMED_OUT;
+}
+
+// ---- renewals ----
+
+void dist_registry::start_renewal(machine::LeaseId lease, Nanos patience) {
+  if (renewals_.empty() && context_->is_attached()) context_->check_alive();  // as in ask()
+  renewals_[++last_tag_] = lease;
+  client_.ask(
+      {.request = {.kind = machine::Kind::kKeepLease, .lease = lease}, .flags = host::kGoesOn},
+      last_tag_, monotonic_now() + patience);
+  exchange();
+}
+
+std::vector<dist_registry::Renewal> dist_registry::poll_renewals(Nanos time) {
+  const bool has_ended = drive(monotonic_now() + time, [this] { return !ended_renewals_.empty(); });
+  if (!has_ended && context_->is_attached()) context_->check_alive();
+  return std::exchange(ended_renewals_, {});
+}
+
+// ---- the ordered log ----
+
+client::LogReader::Result dist_registry::read_log(std::uint64_t position, std::uint32_t timeout_ms,
+                                                  std::span<dist_registry_entry_t> entries) {
+  const Nanos deadline = monotonic_now() + milliseconds(timeout_ms);
+  const bool is_armed = position != 0 && position == armed_for_;
+  const bool goes_on = position != 0 && position == read_until_ && timeout_ms >= kReadAheadMsMin;
+  if (is_armed || goes_on) {
+    drive(deadline, [&] {
+      log_.want(position, monotonic_now());
+      return log_.has_result(position);
+    });
+    if (!log_.has_result(position))
+      return {.error = context_->is_attached() ? DIST_REGISTRY_OK : DIST_REGISTRY_DISCONNECTED};
+  }
+  client::LogReader::Result result = log_.take(position, entries, monotonic_now());
+  // An error of the read ahead may have passed, and the call has time to try again.
+  if (result.count == 0 && result.error <= 0 && !is_armed) {
+    const auto left_ms = std::max<std::int64_t>((deadline - monotonic_now()).count / 1'000'000, 0);
+    const RegistryEnd end = await_news({.kind = machine::Kind::kReadLog,
+                                        .position = machine::LogPosition{position},
+                                        .limit = static_cast<std::uint32_t>(entries.size())},
+                                       goes_on ? static_cast<std::uint32_t>(left_ms) : timeout_ms);
+    const machine::AnswerReader reader = end.reader();
+    if (end.error != DIST_REGISTRY_OK || reader.answer().count == 0)
+      return {.error = end.error, .compacted = reader.answer().value};
+    position = reader.next().number - reader.answer().count;
+    log_.set_page(position, body_);
+    result = log_.take(position, entries, monotonic_now());
+  }
+  if (result.count > 0) read_until_ = position + result.count;
+  if (context_->is_attached()) (void)client::send_requests(context_, client_, monotonic_now());
+  return result;
+}
+
+// ---- waiting ----
+
+int dist_registry::arm(std::uint64_t position) {
+  constexpr Nanos kSleepMax = seconds(60);
+  armed_for_ = position;
+  const bool is_attached = exchange();
+  if (!is_attached) wait(false, monotonic_now());  // tries to attach again
+  log_.want(position, monotonic_now());
+  if (is_attached) (void)client::send_requests(context_, client_, monotonic_now());
+  if (writes_.has_reports() || (position != 0 && log_.has_result(position))) return 0;
+  if (is_attached) {
+    is_armed_ = true;
+    if (!dist_net_arm(context_)) return 0;
+  }
+  const Nanos next =
+      std::min(is_attached ? client_.next_deadline() : next_reconnect_, writes_.next_deadline());
+  const Nanos left = std::clamp(next - monotonic_now(), Nanos{}, kSleepMax);
+  return static_cast<int>((left.count + 999'999) / 1'000'000);
+}
+
+void dist_registry::disarm() {
+  if (std::exchange(is_armed_, false)) dist_net_disarm(context_);
+}
+
+// The time is from before the look for replies, so a program that was halted does not miss one.
+bool dist_registry::exchange(bool flushes) {
+  const Nanos now = monotonic_now();
+  const bool is_attached =
+      client::exchange(context_, client_, [this](const RegistryEnd& end) { on_end(end); });
+  writes_.send(now, flushes && !writes_.has_reports());
+  // A reply may also have opened the session, or its window, for writes that wait.
+  if (is_attached) (void)client::send_requests(context_, client_, now);
+  return is_attached;
+}
+
+bool dist_registry::drive(Nanos until, const std::function<bool()>& is_done) {
+  for (;;) {
+    const bool is_last = monotonic_now() >= until;
+    const bool is_attached = exchange();
+    if (is_done()) return true;
+    if (is_last) return false;
+    wait(is_attached, until);
+  }
 }
 
 void dist_registry::wait(bool is_attached, Nanos until) {
@@ -261,7 +339,8 @@ void dist_registry::wait(bool is_attached, Nanos until) {
     client_.set_other_version(dist_net_reconnect(context_) == DIST_NET_VERSION);
     return;
   }
-  const Nanos left = std::min(is_attached ? client_.next_deadline() : next_reconnect_, until) - now;
+  const Nanos next = is_attached ? client_.next_deadline() : next_reconnect_;
+  const Nanos left = std::min({next, writes_.next_deadline(), until}) - now;
   if (!is_attached) return std::this_thread::sleep_for(std::chrono::nanoseconds(left.count));
   if (left > Nanos{}) (void)dist_net_wait(context_, left.count / 1'000 + 1);
 }

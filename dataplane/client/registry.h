@@ -6,6 +6,7 @@
 #include <deque>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -13,7 +14,9 @@
 #include <vector>
 
 #include "consensus/client/registry_client.h"
+#include "consensus/client/write_pipeline.h"
 #include "dataplane/client/fork.h"
+#include "dataplane/client/log_reader.h"
 
 namespace ringroad::client {
 class LeaseKeeper;
@@ -45,10 +48,26 @@ struct dist_registry final : ringroad::client::Forkable {
   ringroad::machine::Revision take_listing(std::string_view key, std::string_view end);
   void keep_listing(Listing listing);
 
-  // As dist_registry_put_async() and dist_registry_poll_writes().
-  dist_registry_error_t start_write(const ringroad::RegistryQuestion& question,
-                                    std::uint32_t timeout_ms, std::uint64_t token);
+  // As the functions of dist_registry.h with those names.
+  dist_registry_error_t start_write(const ringroad::WritePipeline::Write& write,
+                                    std::uint32_t timeout_ms);
   std::uint32_t poll_writes(std::span<dist_registry_write_t> writes, std::uint32_t wait_ms);
+  dist_registry_error_t last_stored(std::uint32_t timeout_ms, std::uint64_t& token);
+  void set_window(std::uint32_t writes, std::size_t bytes) { writes_.set_window(writes, bytes); }
+  ringroad::client::LogReader::Result read_log(std::uint64_t position, std::uint32_t timeout_ms,
+                                               std::span<dist_registry_entry_t> entries);
+  int event_fd() const { return dist_net_event_fd(context_); }
+  int arm(std::uint64_t position);
+  void disarm();
+
+  // For a LeaseKeeper. Renewals wait neither for writes nor for each other.
+  struct Renewal {
+    ringroad::machine::LeaseId lease;
+    dist_registry_error_t error = DIST_REGISTRY_OK;
+  };
+  void start_renewal(ringroad::machine::LeaseId lease, ringroad::Nanos patience);
+  // Waits up to that time for the first one to end.
+  std::vector<Renewal> poll_renewals(ringroad::Nanos time);
 
   [[nodiscard]] dist_registry_error_t start_keeper();
   // Null until it is started.
@@ -68,27 +87,29 @@ struct dist_registry final : ringroad::client::Forkable {
   void after_fork(bool is_child) override {
     if (is_child) is_of_parent_ = true;
   }
+  // Does all that is due, and never waits. False: the dataplane is gone.
+  bool exchange(bool flushes = true);
   void wait(bool is_attached, ringroad::Nanos until = ringroad::kNever);
-  void drive_writes(ringroad::Nanos until, const std::function<bool()>& is_done);
-  // Of any question but that of ask().
-  void on_other_ended(const ringroad::RegistryEnd& end);
+  // Exchanges at least once. False: the time is over.
+  bool drive(ringroad::Nanos until, const std::function<bool()>& is_done);
+  void on_end(const ringroad::RegistryEnd& end);
   ringroad::RegistryEnd await_fresh_news(const ringroad::machine::Request& request,
                                          std::uint32_t timeout_ms);
   ringroad::RegistryEnd await_slow_news(const ringroad::machine::Request& request,
                                         ringroad::Nanos deadline);
-  void on_write_ended(const ringroad::RegistryEnd& end);
-  std::size_t writes_in_flight() const { return tokens_.size() - free_tags_.size(); }
 
   std::mutex mutex_;
   bool is_of_parent_ = false;
   dist_net_context_t* context_;
   ringroad::RegistryClient client_{{.outlasts_restarts = true}};
+  // Of ask(), whose tag is 0.
+  std::optional<ringroad::RegistryEnd> end_;
   std::vector<std::byte> body_;
-  // Pipelined writes have the tags from 1 on.
-  std::vector<std::uint64_t> tokens_;  // by tag - 1
-  std::vector<std::uint64_t> free_tags_;
-  std::deque<dist_registry_write_t> ended_writes_;
-  std::uint32_t writes_started_ = 0;
+  ringroad::WritePipeline writes_;
+  ringroad::client::LogReader log_{client_};
+  std::uint64_t read_until_ = 0;  // the position behind the entries that the program has had
+  std::uint64_t armed_for_ = 0;   // the position of the latest arm()
+  bool is_armed_ = false;
   // Queries of await_news() that outlast their call.
   struct SlowWait {
     std::uint64_t tag = 0;
@@ -97,7 +118,9 @@ struct dist_registry final : ringroad::client::Forkable {
     std::vector<std::byte> body = {};
   };
   std::list<SlowWait> slow_waits_;
-  std::uint64_t last_wait_tag_ = DIST_REGISTRY_WRITES_MAX;
+  std::map<std::uint64_t, ringroad::machine::LeaseId> renewals_;  // by tag
+  std::vector<Renewal> ended_renewals_;
+  std::uint64_t last_tag_ = 0;  // of both
   ringroad::Nanos is_slow_until_;
   // The latest call of await_news() had no news: the query that continues it, and when it returned.
   std::vector<std::byte> quiet_request_;
@@ -106,7 +129,6 @@ struct dist_registry final : ringroad::client::Forkable {
   ringroad::Nanos next_reconnect_;
   std::uint64_t revision_ = 0;
   std::string reason_;
-  std::string write_reason_;  // of the latest asynchronous write that met a limit
   std::unique_ptr<ringroad::client::LeaseKeeper> keeper_;
   ringroad::client::ForkWatch fork_watch_{*this};
 };

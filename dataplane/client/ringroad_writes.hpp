@@ -39,6 +39,19 @@ class Writer {
                                                 internal::to_short_ms(timeout), next_token_));
   }
 
+  // As dist_registry_set_window().
+  void set_window(std::uint32_t writes_max, std::size_t bytes_max = SIZE_MAX) {
+    check(dist_registry_set_window(handle(), writes_max, bytes_max));
+  }
+
+  // The token of the last write that was stored, as dist_registry_last_stored(). 0: none was.
+  std::uint64_t last_stored(Duration timeout = kDefaultTimeout) {
+    std::uint64_t token = 0;
+    const auto error = dist_registry_last_stored(handle(), internal::to_short_ms(timeout), &token);
+    if (error != DIST_REGISTRY_NOT_FOUND) check(error);
+    return token;
+  }
+
   // The writes that have ended; valid until the next poll(). Waits for one if any is in flight.
   std::span<const dist_registry_write_t> poll(Duration wait = kForever) {
     std::uint32_t count = DIST_REGISTRY_WRITES_MAX;

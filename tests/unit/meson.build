@@ -88,7 +88,7 @@ unit_programs = {
       'machine': ['machine', ['listings', 'model', 'readings', 'snapshot_map', 'snapshot_queue',
                               'watch']],
       'consensus-client': ['consensus_client', ['registry_client', 'registry_words',
-        'job_timeout']],
+        'job_timeout', 'write_pipeline']],
       'stream_store': ['stream', ['store', 'deletion_checks']],
       'log_tool': ['tools/log', ['commands', 'founding_commands']],
     },
@@ -102,7 +102,7 @@ unit_programs = {
         'replica_time', 'replica_zones', 'replica', 'vitals', 'watches', 'byzantine',
         'byzantine_paths', 'message_parts']],
       'stream': ['stream', ['index', 'cluster', 'rights', 'durability', 'zones', 'comparison',
-        'overload']],
+        'overload', 'ordered_log']],
     },
   },
   # These two compile sources of libringroad, which hides all but its C API.

@@ -43,7 +43,11 @@ void FolderState::apply(const raft::Entry& entry) {
   machine_->apply(entry.index, entry.term,
                   payload.subspan(std::min(payload.size(), consensus::kEnvelopeBytes)));
   for (const auto& one : state().streams.news().appended) {
-    in_log_[{one.stream, one.position}].assign(one.payload.begin(), one.payload.end());
+    std::uint64_t position = one.position;
+    one.entries.for_each([&](machine::Bytes stored) {
+      in_log_[{one.stream, position++}].assign_range(stored);
+      return true;
+    });
   }
 }
 

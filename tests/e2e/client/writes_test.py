@@ -20,6 +20,7 @@ with ringroad.Registry(1) as registry:
     assert registry.get("other", timeout=60) is None  # a blocking call among them
     revisions += [write.result() for write in in_flight]
     assert len(set(revisions)) == len(revisions) == registry.get("key", timeout=60).version
+    assert revisions == sorted(revisions)
 """
 FAILING = """
 import os, sys, time, ringroad

@@ -1,4 +1,4 @@
-proposals = executable('proposals', 'proposals.c', dependencies: client_dep)
+proposals = executable('proposals', 'proposals.c', dependencies: [client_dep, threads_dep])
 foreach name : ['consensus', 'operator', 'backup', 'pairs', 'sync', 'long_paths']
   test(name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],

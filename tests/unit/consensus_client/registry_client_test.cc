@@ -4,13 +4,12 @@
 
 #include <gtest/gtest.h>
 
-#include <cstring>
 #include <map>
 #include <string>
 
 #include "consensus/client/consensus_questions.h"
 #include "dataplane/base/prng.h"
-#include "tests/unit/machine/driven.h"
+#include "tests/unit/consensus_client/client_fixture.h"
 
 namespace ringroad {
 namespace {
@@ -26,72 +25,19 @@ RegistryQuestion watch(std::string_view key) {
   return {.request = {.kind = Kind::kWatch, .key = bytes_in(key)}, .flags = host::kWaits};
 }
 
-struct Sent {
-  host::RegistryRequestHeader header;
-  std::vector<std::byte> body;
-
-  machine::Request request() const {
-    machine::Request decoded;
-    EXPECT_EQ(machine::decode(body, machine::kLevelKnown, decoded), machine::Status::kOk);
-    return decoded;
-  }
-};
-
-class RegistryClientTest : public testing::Test {
+class RegistryClientTest : public testing::Test, protected ClientFixture {
  protected:
   void ask(const RegistryQuestion& question, std::uint64_t tag, Nanos patience = seconds(10)) {
     client_.ask(question, tag, now_ + patience);
   }
 
-  std::vector<Sent> send() {
-    std::vector<Sent> all;
-    while (const auto request = client_.poll_request(now_)) {
-      Sent& sent = all.emplace_back();
-      std::memcpy(&sent.header, request->bytes.data(), sizeof sent.header);
-      const machine::Bytes body = request->bytes.subspan(sizeof sent.header);
-      sent.body.assign(body.begin(), body.end());
-      client_.on_sent(now_);
-    }
-    return all;
-  }
   Sent send_one() {
     std::vector<Sent> all = send();
     EXPECT_EQ(all.size(), 1U);
     return all.empty() ? Sent{} : all.front();
   }
 
-  // The registry's answer.
-  std::vector<std::byte> execute(const Sent& sent) {
-    std::vector<std::byte> answer(4'096);
-    const Kind kind = sent.request().kind;
-    answer.resize(machine::is_query(kind)
-                      ? registry_.machine().query(sent.body, answer)
-                      : machine::AnswerWriter(answer).finish(kind, registry_.apply(sent.body)));
-    return answer;
-  }
-  void reply(const Sent& sent, RegistryOutcome outcome, const std::vector<std::byte>& body = {}) {
-    const host::RegistryReplyHeader header{.token = sent.header.token,
-                                           .version = host::kRegistryVersion,
-                                           .outcome = outcome,
-                                           .restore_tag = restore_tag_};
-    std::vector<std::byte> bytes(sizeof header + body.size());
-    std::memcpy(bytes.data(), &header, sizeof header);
-    std::ranges::copy(body, bytes.begin() + sizeof header);
-    client_.on_reply(bytes, now_);
-    take_ends();
-  }
-  void answer(const Sent& sent) { reply(sent, RegistryOutcome::kDone, execute(sent)); }
-  void answer_all() {
-    for (auto all = send(); !all.empty(); all = send()) {
-      for (const Sent& sent : all) answer(sent);
-    }
-  }
-  void pass(Nanos time) {
-    now_ = now_ + time;
-    client_.on_time(now_);
-    take_ends();
-  }
-  void take_ends() {
+  void take_ends() override {
     while (const auto end = client_.poll_end()) {
       EXPECT_TRUE(ends_.emplace(end->tag, end->error).second) << "twice: " << end->tag;
       next_ = end->next;
@@ -106,12 +52,8 @@ class RegistryClientTest : public testing::Test {
   std::size_t sessions() { return registry_.machine().state().sessions.map().size(); }
 
   using Ends = std::map<std::uint64_t, dist_registry_error_t>;
-  machine::Driven registry_;
-  RegistryClient client_{{}};
-  Nanos now_ = seconds(1);
   Ends ends_;
   machine::Next next_;
-  std::uint16_t restore_tag_ = 0;
 };
 
 TEST_F(RegistryClientTest, TheGroupsOfOneStreamTakeTurnsWithOtherWrites) {

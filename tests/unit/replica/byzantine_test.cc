@@ -78,6 +78,28 @@ TEST(ByzantineReplica, WhatOneMemberWritesAllRead) {
   EXPECT_EQ(cluster.value_of(2, "color", Consistency::kLease), "blue");
 }
 
+TEST(ByzantineReplica, BatchesBeginWhenEveryMemberHasOfferedThem) {
+  ReplicaCluster cluster(kOftenCheckpoints, short_history());
+  std::vector<std::byte> row;
+  for (const char* const entry : {"8 bytes first", "8 bytes second"})
+    machine::append_item(machine::EntryItem{bytes_in(entry)}, row);
+  const machine::Request batch{.kind = machine::Kind::kAppendBatch, .value = row};
+  cluster.kill(4);
+  put_many(cluster, 1, 0, 200);
+  EXPECT_EQ(cluster.told(2, batch).answer.status, machine::Status::kUnsupported);
+  cluster.kill(3);
+  cluster.start(3);
+  cluster.start(4);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.any(2).machine().state().has_batches(); },
+                                "all to agree", seconds(60)));
+  for (std::uint64_t i = 0; i < 500; ++i) ASSERT_EQ(cluster.told(2, batch).answer.value, 2 * i + 1);
+  cluster.kill(1);
+  cluster.start(1);
+  ASSERT_TRUE(are_alike(cluster, {1, 2, 3, 4}));
+  const Told read = cluster.told(1, machine::read_log(1000));
+  EXPECT_EQ(machine::text_of(machine::told(read.bytes).entries.at(0).payload), "second");
+}
+
 TEST(ByzantineReplica, ADeadLeaderCostsLessThanTwoTimeoutsAndOnlyOnce) {
   ReplicaCluster cluster(Mode{});
   put_many(cluster, 2, 0, 1);

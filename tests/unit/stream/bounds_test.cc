@@ -427,7 +427,7 @@ TEST_F(Bounds, DataAboveANewLimitStaysAndCanBeReadAndDeleted) {
   limit(1, kStateBytesMin);
   restart();
   EXPECT_GT(state_bytes_needed(state()), kStateBytesMin);
-  EXPECT_EQ(state().log.entries().size(), 100U);
+  EXPECT_EQ(last_in_log(state()).value - compacted_in_log(state()).value, 100U);
   EXPECT_EQ(apply(put("k/new", "")).status, Status::kNoRoom);
   EXPECT_EQ(apply(put("ringroad/agents/name/a", "")).status, Status::kOk);
   apply(group_of("t/t", "g", {.record = {bytes_of("nats/consumers/t/g"), 0, bytes_of("{}")}}));

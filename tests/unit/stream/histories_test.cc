@@ -155,8 +155,12 @@ class History {
     Request request;
     checker_.expect(decode(bytes, kLevelKnown, request) == Status::kOk, "a request is good");
     for (const StreamNews::Appended& one : state().streams.news().appended) {
-      checker_.on_appended(one.stream == stream("r").id ? "r" : "", one.payload);
-      if (one.stream == stream("q").id) jobs_[one.position] = text_of(one.payload);
+      std::uint64_t position = one.position;
+      one.entries.for_each([&](Bytes payload) {
+        checker_.on_appended(one.stream == stream("r").id ? "r" : "", payload);
+        if (one.stream == stream("q").id) jobs_[position++] = text_of(payload);
+        return true;
+      });
     }
     if (answer.status != Status::kOk) return;
     if (request.kind == Kind::kTake) checker_.on_taken(Taken::of(answer), request.lease, state());

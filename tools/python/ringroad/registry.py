@@ -432,7 +432,9 @@ class Registry(Renewed):
                    timeout: float = 5) -> Write:
         """Starts a put. Blocks only while 1,024 writes are in flight.
 
-        Writes in flight may take effect in any order. Take each result before close()."""
+        Writes take effect in the order in which they were started. When one times out, the later
+        ones in flight fail too. They gather in batches, which leave during later calls on this
+        registry, so take the last result before you wait for anything else."""
         return self._start("dist_registry_put_async", *_sized(key), *_sized(value),
                            lease.number if lease else 0, _ms(timeout))
 
@@ -470,7 +472,7 @@ class Registry(Renewed):
     def append(self, data: bytes, *, timeout: float = 5) -> int:
         """Appends to the cluster's ordered log. Returns the position, from 1 on.
 
-        The log keeps the latest 64 MiB of all programs together, and at most 65,536 entries."""
+        By default, the log keeps the latest 2 GiB of all programs together."""
         position = ctypes.c_uint64()
         self._call("dist_registry_append", *_sized(data), _ms(timeout), position)
         return position.value
