@@ -140,18 +140,18 @@ MessagePointer Agent::make_message(dist_agent_kind_t kind, std::string_view name
   return message;
 }
 
-MessagePointer Agent::make_event(std::shared_ptr<const LiveNote> note, const LiveEvent& event) {
+MessagePointer Agent::make_event(std::shared_ptr<const EventBatch> batch, const std::string& topic,
+                                 const std::string& sender, Bytes headers, Bytes data) {
   MessagePointer message = spare_message();
-  static_cast<dist_agent_message_t&>(*message) = {
-      .kind = DIST_AGENT_EVENT,
-      .data = event.data.data(),
-      .size = event.data.size(),
-      .name = note->topics.front().c_str(),
-      .sender = note->sender.c_str(),
-      .headers = {event.headers.data(), event.headers.size()},
-      .last_error = ""};
-  message->sync = note->sync;
-  message->note = std::move(note);
+  static_cast<dist_agent_message_t&>(*message) = {.kind = DIST_AGENT_EVENT,
+                                                  .data = data.data(),
+                                                  .size = data.size(),
+                                                  .name = topic.c_str(),
+                                                  .sender = sender.c_str(),
+                                                  .headers = {headers.data(), headers.size()},
+                                                  .last_error = ""};
+  message->sync = batch->sync;
+  message->batch = std::move(batch);
   return message;
 }
 
@@ -159,9 +159,11 @@ void Agent::recycle(MessagePointer message) {
   if (spare_messages_.size() == kSpareMessagesMax || message->bytes.capacity() > kSpareBytesMax) {
     return;
   }
-  if (message->note == nullptr) static_cast<MessageState&>(*message) = {};
-  message->note.reset();
-  message->source.reset();  // a live event has only these, and a weight that push() sets
+  if (message->batch == nullptr && message->kind != DIST_AGENT_RECEIPT)
+    static_cast<MessageState&>(*message) = {};
+  message->batch.reset();
+  message->source.reset();  // the others have only these, and a weight that push() sets
+  message->stream = {};
   message->sync = 0;
   spare_messages_.push_back(std::move(message));
 }

@@ -24,15 +24,15 @@ class Source;
 // A follower reads no further while its source has so much.
 inline constexpr std::size_t kReadAheadBytes = 4 << 20;
 
-// Live events as they came in one note. Their messages point into it.
-struct LiveNote {
+// Events as they came in one note, or in one reply of a topic. Their messages point into it.
+struct EventBatch {
   Address from;
   std::string sender;
   Buffer events;
   Directory::Sync sync = 0;
-  std::forward_list<std::string> topics = {};  // with the zero that a message's name needs
+  std::forward_list<std::string> names = {};  // with the zero that a message needs
 
-  std::size_t weight() const { return sizeof(LiveNote) + sender.size() + events.size(); }
+  std::size_t weight() const { return sizeof(EventBatch) + sender.size() + events.size(); }
 };
 
 // Who holds a job, as the cluster knows it.
@@ -93,14 +93,16 @@ struct Message : dist_agent_message_t, MessageState {
   void show(std::size_t all_headers_bytes);
   void clear_body();
   void set_last_error(std::string_view text) { last_error = error_text.assign(text).c_str(); }
-  // Takes the entry's numbers and body.
+  // Takes the entry's public numbers.
+  void place(const Entry& entry, machine::StreamId of_id, std::uint64_t at);
+  // Takes all its numbers, and its body.
   void fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,
             std::uint64_t at);
   std::size_t body_bytes() const { return headers.size + size; }
   std::string_view text() const { return {static_cast<const char*>(data), size}; }
 
-  std::string bytes;                     // name, zero, sender, zero, body
-  std::shared_ptr<const LiveNote> note;  // of a live event, in place of `bytes`
+  std::string bytes;                        // name, zero, sender, zero, body
+  std::shared_ptr<const EventBatch> batch;  // of an event, in place of `bytes`
   std::size_t sender_at = 0, body_at = 0;
 };
 using MessagePointer = std::unique_ptr<Message>;
@@ -172,9 +174,14 @@ class Source : public std::enable_shared_from_this<Source> {
   // An entry is about to be ready. False: the program does not get it.
   virtual bool admits(Message& /*entry*/, bool is_whole) { return is_whole; }
   // Entries keep their order, also while the pieces of one are read.
-  void push(std::unique_ptr<Message> message);
+  void push(MessagePointer message);
+  // For an entry that has its `history` and `sync` already.
+  void push_stamped(MessagePointer message);
+  // Keeps entries packed until the program is about to take them. `push_next` pushes one, and
+  // returns whether there are more. They count as `bytes` until then.
+  void defer(std::size_t bytes, std::move_only_function<bool()> push_next);
   // The next entry reports so many more missed ones.
-  void add_missed(std::uint64_t entries) { lost_ += entries; }
+  void add_missed(std::uint64_t entries);
   // This node cannot return an entry of the stream, so trying again would not help.
   void end_as_too_large(const std::string& stream);
   // Ends it if the cluster was restored since it began: its positions are another history's.
@@ -198,7 +205,14 @@ class Source : public std::enable_shared_from_this<Source> {
   void make_ready(MessagePointer message, bool is_whole);
   void finish_entries();
   void read_pieces();
+  void push_deferred();
 
+  struct Deferred {
+    std::size_t bytes;
+    std::move_only_function<bool()> push_next;
+  };
+  std::deque<Deferred> deferred_;
+  bool is_pushing_deferred_ = false;
   std::shared_ptr<Agent> agent_;
   const std::uint32_t restores_;
   Signal filled_;
@@ -230,10 +244,10 @@ class Hearer : public Source {
   void on_close() override;
 
  private:
-  void unpack(const std::shared_ptr<LiveNote>& note);
+  void unpack(const std::shared_ptr<EventBatch>& note);
 
   // Events wait as they came, since that takes a fifth of the memory of messages.
-  std::deque<std::shared_ptr<LiveNote>> packed_;
+  std::deque<std::shared_ptr<EventBatch>> packed_;
   std::size_t packed_bytes_ = 0;
   std::string heard_;
   std::uint32_t type_ = 0;
@@ -293,8 +307,9 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   Entry new_entry(std::uint64_t id = 0) const;
   MessagePointer make_message(dist_agent_kind_t kind, std::string_view name,
                               std::string_view sender, Bytes data = {});
-  // Its topic is the first of the note's.
-  MessagePointer make_event(std::shared_ptr<const LiveNote> note, const LiveEvent& event);
+  // The other arguments point into the batch.
+  MessagePointer make_event(std::shared_ptr<const EventBatch> batch, const std::string& topic,
+                            const std::string& sender, Bytes headers, Bytes data);
   void recycle(MessagePointer message);
 
   // Open sources. A service or a call is found by its name or number, too.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/client/gathering.h"
+
 namespace ringroad::agent {
 
 namespace {
@@ -111,7 +113,7 @@ Appender::Appender(Appenders& all, std::string stream)
       must_declare_(stream_.starts_with(machine::kStagedPrefix)),
       pause_(kFullPauseMin) {}
 
-void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
+bool Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
   const std::size_t body_bytes = draft.headers.size() + draft.data.size();
   const WriteOptions& options = draft.options;
   const bool has_terms = options.terms != nullptr;
@@ -156,6 +158,7 @@ void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
   batch.tokens.push_back(draft.token);
   batch.counted_bytes += bytes;
   author->unwritten_bytes += bytes;
+  return !joins;
 }
 
 void Appender::go_on() {
@@ -175,6 +178,8 @@ void Appender::go_on() {
     } else if (at->has_terms && at->tokens.size() > entries_max_ &&
                all_.line_.now() < entries_max_until_) {
       at = split(at, entries_max_);
+    } else if (gathers(at)) {
+      return;
     } else {
       send(at++);
     }
@@ -185,7 +190,21 @@ void Appender::go_on() {
   }
 }
 
+bool Appender::gathers(At batch) {
+  if (!batch->author->adds_singly || batch->position != 0 || std::next(batch) != batches_.end())
+    return false;
+  const Nanos now = all_.line_.now(), until = gathers_until(sent_at_, under_way_, true);
+  if (until <= now) return false;
+  if (timer_at_ <= now || timer_at_ > until) {
+    all_.line_.at(timer_at_ = until, [weak = weak_from_this()] {
+      if (const auto appender = weak.lock()) appender->go_on();
+    });
+  }
+  return true;
+}
+
 void Appender::send(At batch) {
+  sent_at_ = all_.line_.now();
   if (under_way_++ == 0) {
     row_ = all_.line_.draw() | 1;
     row_entries_ = 0;
@@ -207,7 +226,7 @@ void Appender::send(At batch) {
       [appender = shared_from_this(), batch](const RegistryEnd& ended) {
         appender->on_reply(batch, ended);
       },
-      batch->deadline - all_.line_.now());
+      batch->deadline - sent_at_);
   row_entries_ += batch->tokens.size();
 }
 

@@ -33,6 +33,7 @@ struct Author {
   // The token of its latest stored entry, even if it was told that this had timed out.
   std::optional<std::uint64_t> last_stored = {};
   bool is_last_unknown = false;
+  bool adds_singly = false;  // so its last batch may wait for more (consensus/client/gathering.h)
 };
 
 struct WriteOptions {
@@ -57,7 +58,8 @@ class Appender final : public std::enable_shared_from_this<Appender> {
  public:
   Appender(Appenders& all, std::string stream);
 
-  void add(const std::shared_ptr<Author>& author, const Draft& draft);
+  // False: the entry has joined others that wait, so it needs no go_on().
+  bool add(const std::shared_ptr<Author>& author, const Draft& draft);
   // Sends what was added. The appender may end with it.
   void go_on();
 
@@ -84,6 +86,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   };
   using At = std::list<Batch>::iterator;
 
+  bool gathers(At batch);
   void send(At batch);
   void stage(At batch);
   void stage_ahead(At batch);
@@ -109,7 +112,8 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   std::size_t under_way_ = 0, window_;
   std::size_t settling_ = 0;  // of those, the ones that have timed out
   bool must_declare_, is_resting_ = false, is_broken_ = false;
-  Nanos pause_;
+  Nanos pause_, sent_at_;
+  Nanos timer_at_;                // of the latest timer for a batch that gathers
   std::uint64_t space_wait_ = 0;  // the tag of a wait for a change of the full stream
   machine::LogPosition next_change_;
   // How many entries with terms the work of one command covers, and until when that is assumed.

@@ -11,6 +11,7 @@
 
 #include "consensus/agent/agent.h"
 #include "consensus/agent/reading.h"
+#include "consensus/agent/unread.h"
 
 namespace ringroad::agent {
 
@@ -89,7 +90,7 @@ class Follower : public Hearer {
     // Of a named follower.
     bool is_entered = false, is_saving = false;
     std::uint64_t saved = 0;
-    std::set<std::uint64_t> unread;  // positions that the program has not released
+    Unread unread;
   };
   // Callbacks share it, so it outlives the removal of its stream.
   struct Followed {
@@ -341,12 +342,12 @@ class Follower : public Hearer {
     }
     cursor.stream = stream;
     if (!name_.empty() && !cursor.is_entered) return enter(at);
-    for (machine::LogItem item; reader.take(item);) take(at, item);
+    take(at, reader.rest());
     if (!reader.answer().more) return read_on(at);
     if (std::exchange(is_catching_up_, true)) return read(at);
     const auto follower = self<Follower>();
     const std::uint32_t step = reader.answer().count;
-    read_range(
+    read_rows(
         line(),
         {.stream = at->name,
          .id = stream,
@@ -354,28 +355,74 @@ class Follower : public Hearer {
          .end = cursor.next + step * kReadsInRange,
          .step = step - step / 16,
          .consistency = DIST_REGISTRY_STALE},
-        [follower, at](machine::StreamId, const auto& item) { follower->take(at, item); },
+        [follower, at](machine::StreamId, Bytes items) { follower->take(at, items); },
         [follower, at](dist_registry_error_t, std::uint32_t) {
           follower->is_catching_up_ = false;
           follower->read(at);
         });
   }
 
-  void take(const At& at, const machine::LogItem& item) {
-    Cursor& cursor = at->cursor;
-    if (item.position.value < cursor.next) return;  // it was told as missed
+  // The entries of one reply, until they have all become messages.
+  struct Page {
+    At at;
+    machine::StreamId stream;
+    std::uint64_t history, expected;
+    std::shared_ptr<EventBatch> batch;  // its last name is the topic's, and others are senders'
+    const std::string* topic;
+    Bytes rest;
+  };
+
+  void take(const At& at, Bytes items) {
     if (end_if_restored()) return;
+    Cursor& cursor = at->cursor;
+    const std::uint64_t expected = cursor.next;
+    std::size_t skipped = 0, end = 0;  // the skipped ones were told as missed
+    machine::for_each_item<machine::LogItem>(items, [&](const machine::LogItem& item) {
+      end = static_cast<std::size_t>(item.payload.data() + item.payload.size() - items.data());
+      if (item.position.value < expected) skipped = end;
+      if (item.position.value < cursor.next) return true;
+      cursor.next = item.position.value + 1;
+      if (!name_.empty()) cursor.unread.add(item.position.value);
+      return true;
+    });
+    if (skipped == end) return;
+    const auto batch = std::make_shared<EventBatch>();
+    batch->events.assign_range(items.first(end).subspan(skipped));
+    batch->sync = agent().directory().sync_for_entry();
+    const std::string& topic = batch->names.emplace_front(results() == 0 ? at->name.substr(2) : "");
+    defer(batch->weight(), [this, page = Page{at, cursor.stream, line().history(), expected, batch,
+                                              &topic, batch->events}] mutable {
+      push_next(page);
+      return !page.rest.empty();
+    });
+  }
+
+  void push_next(Page& page) {
+    Reader reader(page.rest);
+    machine::LogItem item;
+    code(reader, item);
+    page.rest = reader.rest();
+    if (item.position.value < page.expected) return;
     const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
-    const dist_agent_kind_t kind = results() == 0     ? DIST_AGENT_EVENT
-                                   : entry.is_failure ? DIST_AGENT_FAILURE
-                                                      : DIST_AGENT_REPLY;
-    auto event = agent().make_message(
-        kind, results() == 0 ? std::string_view(at->name).substr(2) : "", text_in(entry.sender));
-    event->fill(entry, at->name, cursor.stream, item.position.value);
-    event->missed = event->position - std::min(cursor.next, event->position);
-    cursor.next = event->position + 1;
-    if (!name_.empty()) cursor.unread.insert(cursor.unread.end(), event->position);
-    push(std::move(event));
+    MessagePointer event;
+    if (pattern_[0] == kStreamLetters[DIST_AGENT_TOPIC] && entry.pieces_bytes == 0) {
+      std::forward_list<std::string>& names = page.batch->names;
+      if (names.front() != text_in(entry.sender)) names.emplace_front(text_in(entry.sender));
+      event = agent().make_event(page.batch, *page.topic, names.front(),
+                                 entry.body.first(entry.headers_bytes),
+                                 entry.body.subspan(entry.headers_bytes));
+      event->place(entry, page.stream, item.position.value);
+    } else {
+      const dist_agent_kind_t kind = results() == 0     ? DIST_AGENT_EVENT
+                                     : entry.is_failure ? DIST_AGENT_FAILURE
+                                                        : DIST_AGENT_REPLY;
+      event = agent().make_message(kind, *page.topic, text_in(entry.sender));
+      event->fill(entry, page.at->name, page.stream, item.position.value);
+      event->sync = page.batch->sync;
+    }
+    event->history = page.history;
+    event->missed = event->position - std::exchange(page.expected, event->position + 1);
+    push_stamped(std::move(event));
   }
 
   // ---- a named follower's position ----
@@ -398,7 +445,7 @@ class Follower : public Hearer {
 
   void save(const At& at) {
     Cursor& cursor = at->cursor;
-    const std::uint64_t position = cursor.unread.empty() ? cursor.next : *cursor.unread.begin();
+    const std::uint64_t position = cursor.unread.first().value_or(cursor.next);
     if (cursor.is_saving || !cursor.is_entered || position <= cursor.saved) return;
     if (end_if_restored()) return;
     cursor.is_saving = true;
@@ -495,11 +542,14 @@ class Results final : public Follower {
     }
     const std::uint64_t first = reader.next().number;
     if (reader.answer().count != 0 || first <= next_position()) return;
-    auto last = agent().make_message(DIST_AGENT_FAILURE, "", "");
-    last->position = first - 1;
-    last->missed = last->position - std::exchange(next_position(), first);
-    tell_dropped(*last);
-    push(std::move(last));
+    defer(0, [this, first, expected = std::exchange(next_position(), first)] {
+      auto last = agent().make_message(DIST_AGENT_FAILURE, "", "");
+      last->position = first - 1;
+      last->missed = last->position - expected;
+      tell_dropped(*last);
+      push(std::move(last));
+      return false;
+    });
   }
 
   static void tell_dropped(Message& result) {

@@ -73,10 +73,11 @@ void Hearer::on_close() {
 
 void Hearer::on_events(const Address& from, const Note& note) {
   if (packed_bytes_ > kLiveBytesMax || has_lost_right()) return;
-  auto kept = std::make_shared<LiveNote>(LiveNote{from,
-                                                  std::string(text_in(note.sender)),
-                                                  {note.data.begin(), note.data.end()},
-                                                  agent().directory().sync_for_note(note.part)});
+  auto kept =
+      std::make_shared<EventBatch>(EventBatch{from,
+                                              std::string(text_in(note.sender)),
+                                              {note.data.begin(), note.data.end()},
+                                              agent().directory().sync_for_note(note.part)});
   if (packed_.empty() && (queue_.empty() || queued_bytes() < kUnpackedBytes)) return unpack(kept);
   packed_bytes_ += kept->weight();
   packed_.push_back(std::move(kept));
@@ -87,7 +88,7 @@ void Hearer::on_taken() {
   for (bool is_first = true;
        !packed_.empty() && (queue_.empty() || (is_first && queue_.back()->position != 0));
        is_first = false) {
-    const std::shared_ptr<LiveNote> first = std::move(packed_.front());
+    const std::shared_ptr<EventBatch> first = std::move(packed_.front());
     packed_.pop_front();
     packed_bytes_ -= first->weight();
     unpack(first);
@@ -95,7 +96,7 @@ void Hearer::on_taken() {
 }
 
 // Most events of a note have the topic of the one before.
-void Hearer::unpack(const std::shared_ptr<LiveNote>& note) {
+void Hearer::unpack(const std::shared_ptr<EventBatch>& note) {
   std::string_view topic;
   std::uint64_t* expected = nullptr;
   bool is_heard = false;
@@ -104,7 +105,7 @@ void Hearer::unpack(const std::shared_ptr<LiveNote>& note) {
     if (text_in(event.name) != topic) {
       topic = text_in(event.name);
       is_heard = fault_of_name(topic).empty() && matches(heard_, topic);
-      if (is_heard) note->topics.emplace_front(topic);
+      if (is_heard) note->names.emplace_front(topic);
       expected = nullptr;
     }
     if (is_heard && expected == nullptr && event.number != 0) {
@@ -112,7 +113,8 @@ void Hearer::unpack(const std::shared_ptr<LiveNote>& note) {
           &published_.try_emplace({note->from, std::string(topic)}, event.number).first->second;
     }
     if (is_heard) {
-      auto message = agent().make_event(note, event);
+      auto message =
+          agent().make_event(note, note->names.front(), note->sender, event.headers, event.data);
       if (event.number != 0) {
         message->missed = event.number - std::min(*expected, event.number);
         *expected = event.number + 1;

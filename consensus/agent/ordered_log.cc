@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "consensus/agent/agent.h"
+#include "consensus/machine/batch_items.h"
 
 namespace ringroad::agent {
 
@@ -11,6 +12,20 @@ namespace {
 
 RegistryQuestion reading_at(std::uint64_t position) {
   return {.request = {.kind = Kind::kReadLog, .position = machine::LogPosition{position}}};
+}
+
+// Returns how many of the first events fit.
+std::size_t fill_batch(std::span<const dist_agent_bytes_t> events, std::size_t bytes_max,
+                       Buffer& row) {
+  row.clear();
+  for (std::size_t count = 0; count < events.size(); ++count) {
+    const std::size_t used = row.size(), bytes = machine::kProposalHeadBytes + events[count].size;
+    if (used + bytes > bytes_max) return count;
+    row.resize(used + bytes);
+    Writer writer{std::span(row).subspan(used)};
+    machine::write_proposal(writer, bytes_of(events[count]));
+  }
+  return events.size();
 }
 
 class LogFollower final : public Source {
@@ -37,14 +52,32 @@ class LogFollower final : public Source {
       return agent().line().later(Line::kRetryPause,
                                   [follower = self<LogFollower>()] { follower->read(); });
     }
-    for (machine::LogItem item; reader.take(item);) {
-      auto event = agent().make_message(DIST_AGENT_EVENT, kOrderedLogTopic, "", item.payload);
-      event->position = item.position.value;
-      event->missed = event->position - std::min(expected_, event->position);
-      next_ = expected_ = event->position + 1;
-      push(std::move(event));
-    }
+    if (reader.answer().count > 0) take(reader.rest());
     read();
+  }
+  void take(Bytes items) {
+    const auto batch = std::make_shared<EventBatch>();
+    batch->events.assign_range(items);
+    batch->sync = agent().directory().sync_for_entry();
+    batch->names.emplace_front(kOrderedLogTopic);
+    std::size_t count = 0;
+    machine::for_each_item<machine::LogItem>(items, [&](const machine::LogItem& item) {
+      next_ = item.position.value + 1;
+      return ++count > 0;
+    });
+    if (count == 0) return;
+    defer(batch->weight(), [this, batch, count, reader = Reader(batch->events),
+                            history = agent().line().history()] mutable {
+      machine::LogItem item;
+      code(reader, item);
+      auto event = agent().make_event(batch, batch->names.front(), batch->sender, {}, item.payload);
+      event->position = item.position.value;
+      event->history = history;
+      event->missed = event->position - std::min(expected_, event->position);
+      expected_ = event->position + 1;
+      push_stamped(std::move(event));
+      return --count > 0;
+    });
   }
   void on_taken() override {
     if (is_resting_ && queued_bytes() < kReadAheadBytes / 2) read();
@@ -91,11 +124,24 @@ dist_agent_error_t limit_ordered_log(Agent& agent, std::uint64_t bytes_max, Nano
 
 dist_agent_error_t append_to_ordered_log(Agent& agent, std::span<const dist_agent_bytes_t> events,
                                          Nanos deadline, dist_agent_written_t& written) {
-  for (const dist_agent_bytes_t& event : events) {
+  Buffer row;
+  // A refused batch says nothing about its first event, and some clusters take no batches.
+  for (std::size_t count_max = machine::kBatchProposalsMax; written.count < events.size();) {
+    const auto rest = events.subspan(written.count);
+    const std::size_t count = fill_batch(rest.first(std::min(rest.size(), count_max)),
+                                         agent.line().inline_bytes_max(), row);
     const Reply reply =
-        agent.line().ask({.request = {.kind = Kind::kAppend, .value = bytes_of(event)}}, deadline);
-    if (!reply.ok()) return reply.fail("the ordered log");
-    if (written.count++ == 0) written.first = reply.answer().value;
+        agent.line().ask({.request = {.kind = count > 1 ? Kind::kAppendBatch : Kind::kAppend,
+                                      .value = count > 1 ? Bytes(row) : bytes_of(rest.front())}},
+                         deadline);
+    if (reply.ok()) {
+      if (written.count == 0) written.first = reply.answer().value;
+      written.count += count > 1 ? std::min<std::size_t>(reply.answer().count, count) : 1;
+    } else if (count > 1 && !may_pass(reply.error)) {
+      count_max = 1;
+    } else {
+      return reply.fail("the ordered log");
+    }
   }
   return DIST_AGENT_OK;
 }

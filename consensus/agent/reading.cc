@@ -13,10 +13,10 @@ constexpr std::size_t kReadsUnderWay = 8;
 
 class Reading final : public std::enable_shared_from_this<Reading> {
  public:
-  Reading(Line& line, Range range, OnItem on_item, OnRangeEnd on_end)
+  Reading(Line& line, Range range, OnItems on_items, OnRangeEnd on_end)
       : line_(line),
         range_(std::move(range)),
-        on_item_(std::move(on_item)),
+        on_items_(std::move(on_items)),
         on_end_(std::move(on_end)),
         parts_{{.first = range_.first, .end = range_.end}} {}
 
@@ -67,9 +67,11 @@ class Reading final : public std::enable_shared_from_this<Reading> {
     if (error != DIST_REGISTRY_OK || reader.answer().count == 0 || is_other) return finish(error);
     if (range_.pieces_of == 0) range_.id = id;
     Part& part = parts_.front();
-    for (machine::LogItem item; reader.take(item) && item.position.value < part.end;) {
-      on_item_(id, item);
-    }
+    const Bytes items = reader.rest();
+    std::size_t bytes = 0;
+    for (machine::LogItem item; reader.take(item) && item.position.value < part.end;)
+      bytes = items.size() - reader.rest().size();
+    if (bytes > 0) on_items_(id, items.first(bytes));
     // A little less than fits, since sizes vary.
     const std::size_t fitting = line_.value_bytes_max() * reader.answer().count / body.size();
     range_.step = static_cast<std::uint32_t>(
@@ -87,15 +89,25 @@ class Reading final : public std::enable_shared_from_this<Reading> {
 
   Line& line_;
   Range range_;
-  OnItem on_item_;
+  OnItems on_items_;
   OnRangeEnd on_end_;
   std::list<Part> parts_;
 };
 
 }  // namespace
 
+void read_rows(Line& line, Range range, OnItems on_items, OnRangeEnd on_end) {
+  std::make_shared<Reading>(line, std::move(range), std::move(on_items), std::move(on_end))->ask();
+}
+
 void read_range(Line& line, Range range, OnItem on_item, OnRangeEnd on_end) {
-  std::make_shared<Reading>(line, std::move(range), std::move(on_item), std::move(on_end))->ask();
+  auto on_items = [on_item = std::move(on_item)](machine::StreamId id, Bytes items) {
+    machine::for_each_item<machine::LogItem>(items, [&](const machine::LogItem& item) {
+      on_item(id, item);
+      return true;
+    });
+  };
+  read_rows(line, std::move(range), std::move(on_items), std::move(on_end));
 }
 
 }  // namespace ringroad::agent

@@ -17,9 +17,12 @@ struct Range {
 };
 
 using OnItem = std::function<void(machine::StreamId, const machine::LogItem&)>;
+// Gets a row of machine::LogItem, which is not empty.
+using OnItems = std::function<void(machine::StreamId, Bytes items)>;
 // Follows the range's last item, the stream's, or an error. `step` is for the next range.
 using OnRangeEnd = std::function<void(dist_registry_error_t, std::uint32_t step)>;
 
+void read_rows(Line& line, Range range, OnItems on_items, OnRangeEnd on_end);
 void read_range(Line& line, Range range, OnItem on_item, OnRangeEnd on_end);
 
 }  // namespace ringroad::agent

@@ -11,6 +11,8 @@ namespace {
 
 // Pieces are read for no further entry while so many of that kind wait for the program.
 constexpr std::size_t kLargeReadyMax = 2;
+// So many deferred entries become messages at a time, which then stay in the CPU's cache.
+constexpr std::size_t kUnpackedMax = 128;
 
 }  // namespace
 
@@ -49,13 +51,17 @@ void Message::clear_body() {
   show(0);
 }
 
-void Message::fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,
-                   std::uint64_t at) {
+void Message::place(const Entry& entry, machine::StreamId of_id, std::uint64_t at) {
   stream = of_id;
   position = at;
   id = entry.id;
   time_ns = entry.time_ns;
   attempt = entry.attempt;
+}
+
+void Message::fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,
+                   std::uint64_t at) {
+  place(entry, of_id, at);
   results = entry.results;
   is_lost = entry.pieces_bytes == 1 && entry.is_failure && entry.time_ns == 0;
   pieces_bytes = is_lost ? 0 : entry.pieces_bytes;
@@ -83,6 +89,37 @@ void Source::push(MessagePointer message) {
     message->history = agent_->line().history();
     if (message->kind != DIST_AGENT_RECEIPT) message->sync = agent_->directory().sync_for_entry();
   }
+  push_stamped(std::move(message));
+}
+
+void Source::defer(std::size_t bytes, std::move_only_function<bool()> push_next) {
+  if (is_closed_) return;
+  queued_bytes_ += bytes;
+  deferred_.push_back({bytes, std::move(push_next)});
+  push_deferred();
+}
+
+// Invariant: afterwards the queues have a message while any is deferred.
+void Source::push_deferred() {
+  if (std::exchange(is_pushing_deferred_, true)) return;
+  while (!deferred_.empty() && queue_.size() + unfinished_.size() < kUnpackedMax) {
+    if (deferred_.front().push_next()) continue;
+    queued_bytes_ -= deferred_.front().bytes;
+    deferred_.pop_front();
+  }
+  is_pushing_deferred_ = false;
+}
+
+void Source::add_missed(std::uint64_t entries) {
+  const auto add = [this, entries] {
+    lost_ += entries;
+    return false;
+  };
+  deferred_.empty() ? void(add()) : defer(0, add);
+}
+
+void Source::push_stamped(MessagePointer message) {
+  if (is_closed_) return;
   last_sync_ = std::max(last_sync_, message->sync);
   message->weight = sizeof(Message) + message->body_bytes() + message->pieces_bytes;
   queued_bytes_ += message->weight;
@@ -161,6 +198,9 @@ void Source::read_pieces() {
     source->is_reading_pieces_ = false;
     source->make_ready(std::move(done), is_whole);
     source->finish_entries();
+    if (source->deferred_.empty()) return;
+    source->push_deferred();
+    source->on_taken();
   };
   read_range(agent().line(),
              {.stream = entry.pieces_stream,
@@ -210,6 +250,7 @@ dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::si
     message = std::move(queue_.front());
     queue_.pop_front();
     discard(*message);
+    if (!deferred_.empty() && queue_.size() < kUnpackedMax / 4) push_deferred();
     on_taken();
     if (message->deadline == kNever || agent_->line().now() < message->deadline) break;
     on_expired(*std::exchange(message, nullptr));
@@ -234,6 +275,7 @@ void Source::close() {
   on_close();
   queue_.clear();
   unfinished_.clear();
+  deferred_.clear();
   agent_->sources.erase(shared_from_this());
 }
 

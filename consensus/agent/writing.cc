@@ -156,6 +156,7 @@ class Receipts final : public Source {
       : Source(std::move(agent)), patience_(patience) {}
 
   void begin() {
+    author_->adds_singly = true;
     author_->on_written = [weak = std::weak_ptr(self<Receipts>())](const Written& written) {
       if (const auto receipts = weak.lock()) receipts->tell(written);
     };
@@ -191,14 +192,18 @@ class Receipts final : public Source {
                          std::string(written.why));
     }
     told_ += written.tokens.size();
-    std::uint64_t position = written.first;
-    for (const std::uint64_t token : written.tokens) {
-      auto receipt = agent().make_message(DIST_AGENT_RECEIPT, "", "", bytes_in(written.why));
-      receipt->id = token;
-      receipt->error = written.error;
-      receipt->position = written.error == DIST_AGENT_OK ? position++ : position;
-      push(std::move(receipt));
-    }
+    defer(written.tokens.size() * sizeof(Message),
+          [this, tokens = std::vector(std::from_range, written.tokens), next = std::size_t{0},
+           first = written.first, error = written.error, why = std::string(written.why),
+           history = agent().line().history()] mutable {
+            auto receipt = agent().make_message(DIST_AGENT_RECEIPT, "", "", bytes_in(why));
+            receipt->id = tokens[next];
+            receipt->error = error;
+            receipt->position = first + (error == DIST_AGENT_OK ? next : 0);
+            if (receipt->position != 0) receipt->history = history;
+            push_stamped(std::move(receipt));
+            return ++next < tokens.size();
+          });
   }
 
   const Nanos patience_;
@@ -391,12 +396,12 @@ dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, 
                !receipts->fails_at_once(stream, one.token)) {
       head.id = one.kind == DIST_AGENT_TOPIC ? 0 : agent.take_job_ids(stream, 1);
       const auto appender = agent.appenders().of(stream);
-      appender->add(receipts->author(), {head, headers, data, one.token,
-                                         (one.flags & DIST_AGENT_IF_LAST) != 0
-                                             ? std::min(one.last, machine::kKeptBytesMax) + 1
-                                             : 0,
-                                         now + receipts->patience()});
-      appenders.insert(appender);
+      const std::uint64_t position = (one.flags & DIST_AGENT_IF_LAST) != 0
+                                         ? std::min(one.last, machine::kKeptBytesMax) + 1
+                                         : 0;
+      if (appender->add(receipts->author(),
+                        {head, headers, data, one.token, position, now + receipts->patience()}))
+        appenders.insert(appender);
     }
     if (error != DIST_AGENT_OK) break;
     ++taken;

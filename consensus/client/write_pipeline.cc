@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "consensus/client/gathering.h"
 #include "consensus/client/registry_words.h"
 #include "consensus/machine/batch_items.h"
 #include "consensus/machine/job_items.h"
@@ -15,17 +16,11 @@ using machine::Kind;
 
 constexpr std::size_t kInFlightMax = 64, kSpareBatchesMax = 16;
 constexpr std::size_t kMessageBytesMax = 64 << 10, kBesideBatchBytes = 1024;
-// A batch that is not full leaves this long after the one before, for each batch in flight. So a
-// lone write leaves at once, and a long path gets several batches in a round trip.
-constexpr Nanos kGatherStep = microseconds(50);
-// With fewer in flight, it also leaves when the program begins to wait.
-constexpr std::size_t kFlushedMax = 4;
 // The client ends a question before this has passed after its deadline, and knows the cause.
 constexpr Nanos kOverdue = milliseconds(150);
 constexpr Nanos kLacksBatchesTime = milliseconds(250);
 
 constexpr std::size_t kPutHeadBytes = 14;
-constexpr std::size_t kProposalHeadBytes = machine::EntryRun::kSizeBytes + machine::kEntryBytesMin;
 
 // Returns the first write of the row, and moves behind it.
 machine::Request take_write(bool is_put, Bytes& row) {
@@ -115,8 +110,8 @@ bool WritePipeline::add(const Write& write, Nanos now, Nanos timeout) {
   const dist_registry_error_t fault = write.is_put && write.key.empty()
                                           ? DIST_REGISTRY_BAD_REQUEST
                                           : check_sizes({.key = write.key, .value = write.value});
-  const std::size_t bytes =
-      write.value.size() + (write.is_put ? kPutHeadBytes + write.key.size() : kProposalHeadBytes);
+  const std::size_t bytes = write.value.size() + (write.is_put ? kPutHeadBytes + write.key.size()
+                                                               : machine::kProposalHeadBytes);
   if (unended_ + reports_.size() - taken_ >= writes_max_ ||
       (unended_ > 0 && unended_bytes_ + bytes > bytes_max_)) {
     return false;
@@ -145,9 +140,7 @@ bool WritePipeline::add(const Write& write, Nanos now, Nanos timeout) {
     const machine::PutItem item{write.lease, write.key, write.value};
     code(writer, item);
   } else {
-    writer.number(static_cast<std::uint32_t>(machine::kEntryBytesMin + write.value.size()));
-    writer.zeros(machine::kEntryBytesMin);
-    writer.bytes(write.value);
+    machine::write_proposal(writer, write.value);
   }
   batch->tokens.push_back(write.token);
   batch->bytes += bytes;
@@ -160,15 +153,14 @@ bool WritePipeline::add(const Write& write, Nanos now, Nanos timeout) {
 // ---- sending ----
 
 // Of the first batch that waits.
-Nanos WritePipeline::leaves_at(const Batch& batch) const {
+Nanos WritePipeline::leaves_at(const Batch& batch, bool flushes) const {
   if (is_broken_ || given_up_ > 0 || in_flight_ >= in_flight_max_) return kNever;
-  return batch.is_closed || in_flight_ == 0 ? Nanos{}
-                                            : sent_at_ + kGatherStep * std::int64_t(in_flight_);
+  return batch.is_closed ? Nanos{} : gathers_until(sent_at_, in_flight_, flushes);
 }
 
 Nanos WritePipeline::next_deadline() const {
   if (unended_ == 0) return kNever;
-  return next_ == batches_.end() ? overdue_at_ : std::min(overdue_at_, leaves_at(*next_));
+  return next_ == batches_.end() ? overdue_at_ : std::min(overdue_at_, leaves_at(*next_, false));
 }
 
 void WritePipeline::send(Nanos now, bool flushes) {
@@ -184,8 +176,7 @@ void WritePipeline::send(Nanos now, bool flushes) {
     }
   }
   while (next_ != batches_.end()) {
-    const Nanos time = leaves_at(*next_);
-    if (time > now && (time == kNever || !flushes || in_flight_ >= kFlushedMax)) return;
+    if (leaves_at(*next_, flushes) > now) return;
     if (next_->tokens.size() > items_max_) split(next_, items_max_);
     transmit(*next_++, now);
   }

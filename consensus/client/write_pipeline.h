@@ -80,7 +80,7 @@ class WritePipeline {
   At erase(At batch);
   At split(At batch, std::size_t count);
   static void remove_front(Batch& batch, std::size_t count);
-  Nanos leaves_at(const Batch& batch) const;
+  Nanos leaves_at(const Batch& batch, bool flushes) const;
   void transmit(Batch& batch, Nanos now);
   void advance(Nanos now);
   void take_stored(Batch& batch);

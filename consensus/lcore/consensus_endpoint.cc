@@ -18,6 +18,7 @@ constexpr std::uint32_t kBurst = 64;
 // MTU.
 constexpr Nanos kLinkLimitInterval = milliseconds(25);
 constexpr Priority kAnswerPriority{1};
+constexpr std::size_t kLittleBytesMax = 4096;  // of a pass
 
 LcoreBuffer* take_warm(LcoreBuffers& buffers) {
   buffers.take_back([](LcoreBuffer&) {});
@@ -40,11 +41,12 @@ bool is_served_without_log(std::span<const std::byte> request, bool is_forwardin
 }  // namespace
 
 ConsensusEndpoint::ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound,
-                                     Loop& loop, ProgramTable& programs,
+                                     const Loop& io_loop, Loop& loop, ProgramTable& programs,
                                      const std::atomic<bool>* is_forwarding)
     : node_(node),
       inbound_(inbound),
       outbound_(outbound),
+      io_loop_(io_loop),
       loop_(loop),
       programs_(programs),
       is_forwarding_(is_forwarding) {
@@ -65,6 +67,7 @@ DeliverResult ConsensusEndpoint::on_message(const InboundMessage& message) {
   const bool is_unwanted = is_forwarding_ != nullptr && !forward::decode(buffer->bytes());
   inbound_.give_full(buffer);
   has_news_ = true;
+  passed_bytes_ += message.length;
   ++own_.messages_received;
   return is_unwanted ? DeliverResult::kNoReceiver : DeliverResult::kDelivered;
 }
@@ -95,6 +98,7 @@ DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMe
     return DeliverResult::kNoReceiver;
   }
   requests_->length += bytes;
+  passed_bytes_ += bytes;
   if (kLooksForTrace && trace_ != nullptr) [[unlikely]]
     trace_request(owner, message);
   return DeliverResult::kDelivered;
@@ -262,7 +266,9 @@ void ConsensusEndpoint::publish() {
   }
   if (!has_news_) return;
   has_news_ = false;
-  loop_.wake();
+  const bool is_little =
+      std::exchange(passed_bytes_, 0) <= kLittleBytesMax && io_loop_.may_stand_in();
+  loop_.hand_over(is_little ? Loop::Amount::kLittle : Loop::Amount::kMuch);
 }
 
 bool ConsensusEndpoint::arm() { return !outbound_.has_full(); }

@@ -2,7 +2,8 @@
 // its messages and answers, and reports peers that messages do not reach.
 //
 // Each io lcore has one for its programs; only lane 0's talks to peers. Nothing is allocated after
-// construction. The other end is a RegistryLcore on another thread.
+// construction. The other end is a RegistryLcore in another loop, for which this lcore stands in
+// when it has only a few bytes to pass on (dataplane/loop/loop.h).
 //
 // A buffer stays with its link until the message's outcome. Answers wait in a queue while their
 // program has no room; a full queue drops the oldest, and the program's request times out. A peer's
@@ -35,8 +36,8 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
  public:
   // All outlive it. It fills `inbound` and empties `outbound`. `is_forwarding` is null on a node
   // with a log. On others, requests have no receiver while it is false.
-  ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound, Loop& loop,
-                    ProgramTable& programs, const std::atomic<bool>* is_forwarding);
+  ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound, const Loop& io_loop,
+                    Loop& loop, ProgramTable& programs, const std::atomic<bool>* is_forwarding);
 
   DeliverResult on_message(const InboundMessage& message) override;
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
@@ -102,10 +103,12 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
   Node& node_;
   LcoreBuffers& inbound_;
   LcoreBuffers& outbound_;
+  const Loop& io_loop_;
   Loop& loop_;  // the consensus lcore's
   ProgramTable& programs_;
   const std::atomic<bool>* const is_forwarding_;
   bool has_news_ = false;                                // wake the loop after this pass
+  std::size_t passed_bytes_ = 0;                         // in this pass
   LcoreBuffer* requests_ = nullptr;                      // of this pass
   std::array<LcoreBuffer*, kAnswersWaiting> waiting_{};  // answers, in order
   std::size_t waiting_count_ = 0;

@@ -202,7 +202,7 @@ class ConsensusLcore final : public RegistryLcore,
   class LogDone final : public durable::Waker {
    public:
     explicit LogDone(Loop& loop) : loop_(loop) {}
-    void wake() override { loop_.wake(); }
+    void wake() override { loop_.hand_over(Loop::Amount::kLittle); }
 
    private:
     Loop& loop_;

@@ -19,6 +19,11 @@ namespace {
 
 constexpr const char* kThreadName = "rr-consensus";
 
+bool has_pollers(const NodeConfig& config) {
+  return config.cpu.idle_of_io() == IdlePolicy::kPoll ||
+         config.cpu.idle_of_consensus() == IdlePolicy::kPoll;
+}
+
 // Where a few CPUs serve all threads, a writer continues soonest on the one that its disk
 // interrupts, and loops that sleep make room there.
 void prefer_interrupted(std::vector<std::uint32_t>& cpus, const std::string& directory) {
@@ -45,8 +50,10 @@ absl::StatusOr<std::unique_ptr<ConsensusThreads>> ConsensusThreads::start(
     return threads;
   }
   const RuntimePlan& plan = runtime.plan();
-  auto threads = std::make_unique<ConsensusThreads>(Loop::Options{
-      .idle = config.cpu.idle_of_consensus(), .spin = host::spin_on(plan.loop_cpus.size())});
+  auto threads =
+      std::make_unique<ConsensusThreads>(Loop::Options{.idle = config.cpu.idle_of_consensus(),
+                                                       .spin = host::spin_on(plan.loop_cpus.size()),
+                                                       .takes_stand_ins = !has_pollers(config)});
   auto added = threads->add(config, runtime, {}, 0, on_progress);
   if (!added.ok()) return added.status();
   threads->run(plan.cpus_of(CpuRole::kConsensus));
@@ -75,9 +82,7 @@ absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, 
   writer.cpus = runtime.plan().cpus_of(CpuRole::kBackground);
   // Loops that sleep make room for an ordinary thread. One with real-time priority would drive them
   // off their CPUs at each flush, which halves the writes on a machine with two.
-  const bool has_pollers = config.cpu.idle_of_io() == IdlePolicy::kPoll ||
-                           config.cpu.idle_of_consensus() == IdlePolicy::kPoll;
-  if (!has_pollers) {
+  if (!has_pollers(config)) {
     writer.fifo_priority = 0;
     prefer_interrupted(writer.cpus, config.consensus.directory);
   }

@@ -50,8 +50,9 @@ absl::Status RegistryLcore::add_lanes(Lanes& lanes) {
 void RegistryLcore::attach_endpoints(Lanes& lanes, const std::atomic<bool>* is_forwarding) {
   for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
     IoLcore& io = io_[lane];
-    io.endpoint = std::make_unique<ConsensusEndpoint>(
-        lanes.lane(lane).node(), *io.inbound, *io.outbound, loop_, attached_, is_forwarding);
+    io.endpoint =
+        std::make_unique<ConsensusEndpoint>(lanes.lane(lane).node(), *io.inbound, *io.outbound,
+                                            *io.loop, loop_, attached_, is_forwarding);
   }
   endpoint_ = io_.front().endpoint.get();
 }

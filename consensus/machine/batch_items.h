@@ -25,6 +25,14 @@ void code(C& c, P& p) {
   if constexpr (C::kReads) c.require(!p.key.empty());
 }
 
+inline constexpr std::size_t kProposalHeadBytes = EntryRun::kSizeBytes + kEntryBytesMin;
+
+inline void write_proposal(Writer& writer, Bytes data) {
+  writer.number(static_cast<std::uint32_t>(kEntryBytesMin + data.size()));
+  writer.zeros(kEntryBytesMin);
+  writer.bytes(data);
+}
+
 // Calls `with` for each put of a decoded batch, as a request of its own, or else for the request
 // itself. Stops when `with` returns false, and then returns false.
 template <typename With>

@@ -45,13 +45,32 @@ void RaftReplica::take_ready() {
   step(*applied);
 }
 
+// The answer to an append that only raises the commit index repeats the previous one. If that one
+// was lost, the leader asks again, and then nothing commits. But a leader that has been removed
+// waits to hear that its removal is known.
+bool RaftReplica::only_repeats_response(const raft::Ready& ready) {
+  bool repeats = !ready.committed.empty() &&
+                 std::ranges::none_of(ready.committed, &raft::Entry::is_conf_change);
+  for (const raft::Message& response : ready.responses) {
+    if (response.type == raft::MessageType::kStorageAppendResponse) continue;
+    const bool accepts = response.type == raft::MessageType::kAppendResponse && !response.reject;
+    const raft::EntryId id =
+        accepts ? raft::EntryId{response.term, response.index} : raft::EntryId{};
+    repeats &= std::exchange(acknowledged_, id) == id && accepts;
+  }
+  return repeats;
+}
+
 void RaftReplica::store(const raft::Ready& ready) {
   if (ready.hard_state) hard_state_to_store_ = *ready.hard_state;
+  const bool repeats = only_repeats_response(ready);
   const bool writes = ready.must_sync || !ready.chunks.empty() || ready.snapshot != nullptr;
   if (!writes) {
     // A new commit index alone is stored with the next batch. Responses that need all earlier jobs
     // to be durable wait for the last of them.
-    if (ready.responses.empty()) return;
+    const auto is_own = [](const raft::Message& response) { return response.to == response.from; };
+    if (ready.responses.empty() || (repeats && std::ranges::none_of(ready.responses, is_own)))
+      return;
     if (jobs_ > 0) {
       Sequel& last = sequels_[last_place()];
       last.responses.append_range(ready.responses);
@@ -134,6 +153,10 @@ void RaftReplica::release(std::size_t place) {
   sequel.chunk.reset();
 }
 
+void RaftReplica::on_errand(std::size_t place) {
+  sequels_[place].payloads.swap(unstored_payloads_);
+}
+
 void RaftReplica::send(const raft::Message& message) {
   if (message.chunk_bytes > 0 && message.chunk == nullptr) {
     read_chunk(message);
@@ -156,7 +179,12 @@ std::span<const raft::Entry> RaftReplica::apply(std::span<const raft::Entry> ent
       machine_->note_members({entry.term, entry.index}, all_members());
       continue;
     }
+    const std::uint64_t stream_bytes = keeper_.applied_bytes();
     note_renewal(entry, apply_command(entry.index, entry.term, entry.payload(), true));
+    if (keeper_.applied_bytes() != stream_bytes) {
+      raft_->arena().reference(entry.data);
+      unstored_payloads_.push_back(entry.data);
+    }
     if (is_stopped()) break;
     if (request_of_kind(entry, machine::Kind::kTakeDigest)) begin_digest();
     follow_downtime();

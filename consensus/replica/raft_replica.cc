@@ -15,6 +15,7 @@ constexpr Nanos kBacklogInterval = milliseconds(4);
 
 RaftReplica::~RaftReplica() {
   for (std::size_t i = 0; i < jobs_; ++i) RaftReplica::release((first_job_ + i) % kJobs);
+  for (const std::byte* const payload : unstored_payloads_) raft_->arena().release(payload);
 }
 
 // ---- inputs ----

@@ -225,6 +225,8 @@ class RaftReplica final : public Replica {
   void store(const raft::Ready& ready);
   void on_stored(std::size_t place, const durable::LogJob& job) override;
   void release(std::size_t place) override;
+  void on_errand(std::size_t place) override;
+  bool only_repeats_response(const raft::Ready& ready);
   std::span<const raft::Entry> apply(std::span<const raft::Entry> entries);
   void apply_conf_change(const raft::Entry& entry);
   void send(const raft::Message& message);
@@ -261,6 +263,8 @@ class RaftReplica final : public Replica {
   bool has_lost_to_leader_ = false;
   Nanos repeat_lost_at_;
   std::array<Sequel, kJobs> sequels_;
+  std::vector<const std::byte*> unstored_payloads_;      // referenced for the keeper's next errand
+  raft::EntryId acknowledged_;                           // in the latest response, with its term
   std::map<NodeId, std::vector<std::byte>> to_confirm_;  // leader: the renewals of this pass
   struct {
     std::vector<RequestSlot> waiting;

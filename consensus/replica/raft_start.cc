@@ -128,8 +128,10 @@ absl::Status RaftReplica::replay(durable::FileSystem& files, durable::EntryReade
         continue;
       }
       apply_command(entry.index, entry.term, entry.payload(), false);
-      if (is_stopped()) return absl::OkStatus();
+      if (is_stopped()) break;
     }
+    keeper_.copy_payloads();
+    if (is_stopped()) return absl::OkStatus();
     if (!keeper_.has_backlog() && base.index < last) continue;
     if (auto status = keeper_.store_now(machine_->state().streams, files); !status.ok())
       return status;

@@ -219,6 +219,8 @@ class Replica {
   virtual void on_stored(std::size_t place, const durable::LogJob& job) = 0;
   // Nothing of that job is needed any more.
   virtual void release(std::size_t place) = 0;
+  // The job at that place is the keeper's errand, with all payloads that were applied so far.
+  virtual void on_errand(std::size_t /*place*/) {}
   virtual void on_stop() = 0;
   virtual bool may_propose() const = 0;
   virtual raft::StepResult propose(std::span<const raft::Entry> entries) = 0;

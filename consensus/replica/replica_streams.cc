@@ -79,6 +79,7 @@ std::uint32_t Replica::serve_streams() {
     durable::LogJob& job = claim();
     job.must_sync = false;
     job.errand = errand;
+    on_errand(last_place());
     channel_.submit();
     ++work;
   }

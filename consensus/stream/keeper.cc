@@ -40,8 +40,28 @@ Nanos pause_after(std::uint64_t bytes, Nanos after_full_file) {
 
 void Keeper::Appends::add(StreamId stream, std::uint64_t position, const machine::EntryRun& entries,
                           std::uint64_t count) {
-  all.push_back({stream, position, count, entries.first.size(), entries.others.size()});
-  payloads.append_range(entries.bytes());
+  all.push_back(
+      {stream, position, count, entries.first.data(), entries.first.size(), entries.others.size()});
+  bytes += entries.bytes().size();
+}
+
+void Keeper::Appends::add_copy(StreamId stream, std::uint64_t position, Bytes payload) {
+  add(stream, position, {payload, {}}, 1);
+  copy_payloads();
+}
+
+void Keeper::Appends::copy_payloads() {
+  for (; copied < all.size(); ++copied) {
+    One& one = all[copied];
+    copies.append_range(Bytes(std::exchange(one.data, nullptr), one.first_size + one.others_size));
+  }
+}
+
+void Keeper::Appends::clear() {
+  all.clear();
+  copies.clear();
+  bytes = copied = 0;
+  if (copies.capacity() + all.capacity() * sizeof(One) > kKeptBytesMax) *this = {};
 }
 
 // ---- in the log writer's thread ----
@@ -56,13 +76,13 @@ void Keeper::Work::run(FileSystem& files) {
   };
   forget_deleted();
   const std::size_t files_before = store->files();
-  Bytes payloads = appends.payloads;
+  const std::byte* next_copy = appends.copies.data();
   for (const Appends::One& one : appends.all) {
-    store->append(
-        one.stream, one.position,
-        {payloads.first(one.first_size), payloads.subspan(one.first_size, one.others_size)},
-        one.count);
-    payloads = payloads.subspan(one.first_size + one.others_size);
+    const std::size_t size = one.first_size + one.others_size;
+    const Bytes run(one.data != nullptr ? one.data : std::exchange(next_copy, next_copy + size),
+                    size);
+    store->append(one.stream, one.position, {run.first(one.first_size), run.last(one.others_size)},
+                  one.count);
   }
   forget_deleted();
   // Files go faster than they come.
@@ -147,6 +167,7 @@ void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
   comparison_.on_change();
   for (const auto& one : news.appended) {
     appends_.add(one.stream, one.position, one.entries, one.count);
+    if (one.owned.size() > 0) appends_.copy_payloads();
     applied_bytes_ += one.entries.bytes().size() - (one.count - 1) * machine::EntryRun::kSizeBytes;
   }
   for (const auto& one : news.deleted) note_deleted(one.stream, one.range);
@@ -286,7 +307,7 @@ std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
 // ---- errands ----
 
 bool Keeper::has_backlog() const {
-  return appends_.payloads.size() + appends_.all.size() * sizeof(Appends::One) >= kBacklogBytes;
+  return appends_.bytes + appends_.all.size() * sizeof(Appends::One) >= kBacklogBytes;
 }
 
 absl::Status Keeper::store_now(const machine::Streams& streams, FileSystem& files) {
@@ -364,7 +385,7 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
   }
   server_.take_reads(errand_.reads);
   if (!appends_.all.empty()) store_at_ = std::min(store_at_, now + kGatherTime);
-  const bool stores = now >= store_at_ || appends_.payloads.size() >= kGatheredBytes;
+  const bool stores = now >= store_at_ || appends_.bytes >= kGatheredBytes;
   if (!stores && !errand_.compacts && errand_.reads.empty() && !errand_.check &&
       errand_.sheds.empty() && errand_.digests.empty() && !tidies && !flushes && !errand_.scrubs &&
       !is_tidying_ && errand_.drops.empty()) {
@@ -426,9 +447,7 @@ absl::Status Keeper::on_errand_done(Nanos now) {
   errand_.reads.clear();
   if (errand_.deleted.map().size() > 0) errand_.deleted = {};
   if (errand_.compacts) compact_at_ = now + kScanPause;
-  errand_.appends.all.clear();
-  errand_.appends.payloads.clear();
-  if (errand_.appends.payloads.capacity() > kKeptBytesMax) errand_.appends = {};
+  errand_.appends.clear();
   return absl::OkStatus();
 }
 
@@ -530,7 +549,7 @@ void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
   if (walk_.is_done() || (is_tidying_ && deleted_from_)) return;
   errand_.check = walk_.poll(streams, !has_unwritten_ && free_bytes_ >= kReserveBytes / 2, now,
                              [this](StreamId stream, const machine::LogItem& item) {
-                               appends_.add(stream, item.position.value, {item.payload, {}});
+                               appends_.add_copy(stream, item.position.value, item.payload);
                                store_at_ = {};
                              });
   fetch_for_walk(now);
@@ -555,7 +574,7 @@ void Keeper::refill_from_log(Walk::Check& check) {
             .gap_until = check.gap_until};
   in_log_.serve(read, errand_.items_bytes_max);
   machine::for_each_item<machine::LogItem>(read.items, [&](const machine::LogItem& item) {
-    appends_.add(check.stream, item.position.value, {item.payload, {}});
+    appends_.add_copy(check.stream, item.position.value, item.payload);
     store_at_ = {};
     return true;
   });

@@ -50,7 +50,9 @@ class Keeper {
 
   // The index is new: after a start, or from a snapshot of the entries up to `applied`.
   void on_index(const machine::Streams& streams, raft::Index applied);
+  // The payloads must stay valid until the next errand has run, or until copy_payloads().
   void on_news(const machine::StreamNews& news, raft::Index index);
+  void copy_payloads() { appends_.copy_payloads(); }
   // Any but a greeting, a survey or a report.
   void on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
                   Nanos now);
@@ -108,13 +110,19 @@ class Keeper {
     struct One {
       StreamId stream;
       std::uint64_t position, count;
+      const std::byte* data;  // null: the next bytes of `copies`
       std::size_t first_size, others_size;
     };
     std::vector<One> all;
-    std::vector<std::byte> payloads;
+    std::vector<std::byte> copies;
+    std::size_t bytes = 0;   // of all payloads
+    std::size_t copied = 0;  // the first so many have no `data`
 
     void add(StreamId stream, std::uint64_t position, const machine::EntryRun& entries,
-             std::uint64_t count = 1);
+             std::uint64_t count);
+    void add_copy(StreamId stream, std::uint64_t position, Bytes payload);
+    void copy_payloads();
+    void clear();
   };
   struct PeerRoom {
     std::uint64_t free_bytes;

@@ -27,12 +27,9 @@ std::uint64_t Read::expected_bytes(std::size_t items_bytes_max) const {
 
 bool Read::add(const machine::LogItem& item, std::size_t items_bytes_max) {
   if (item.position.value != first + count || item.position.value > last) return false;
-  const std::size_t before = items.size();
-  machine::append_item(item, items);
-  if (count > 0 && items.size() > items_bytes_max) {
-    items.resize(before);
+  if (count > 0 && items.size() + kItemHeadBytes + item.payload.size() > items_bytes_max)
     return false;
-  }
+  machine::append_item(item, items);
   ++count;
   is_lacking = false;
   return true;

@@ -22,6 +22,7 @@ void fence() { __sync_synchronize(); }
 constexpr std::uint32_t kExchangeWorkMax = 4;   // of a pass that handles a single message
 constexpr Nanos kBusyTurn = microseconds(150);  // less than a program spins
 constexpr Nanos kPassCredit = milliseconds(1), kLivelyCredit = milliseconds(100);
+constexpr Nanos kStandInTime = microseconds(200);  // a stand-in begins no pass after this time
 
 // One writer: a load and a store, not a locked instruction.
 void count(std::atomic<std::uint64_t>& counter, std::uint64_t n = 1) {
@@ -102,6 +103,8 @@ void Loop::set_idle(IdlePolicy idle) {
 
 [[gnu::hot]] void Loop::run() {
   become_prompt();
+  std::unique_lock turn(turn_, std::defer_lock);
+  if (options_.takes_stand_ins) turn.lock();
   started_ = pass_started_ = last_work_ = clock_.now();
   calls_.begin();
   if (loan_ != nullptr) loan_->open();
@@ -161,8 +164,10 @@ void Loop::rest(Nanos now) {
 }
 
 // Whether more than a thousand passes a second had work lately. Each earns credit, which runs out.
+// Work that a stand-in could have done earns none.
 bool Loop::is_lively(Nanos now) {
-  const std::uint64_t passes = counters_.busy_passes.load(std::memory_order_relaxed);
+  const std::uint64_t passes = (options_.takes_stand_ins ? large_amounts_ : counters_.busy_passes)
+                                   .load(std::memory_order_relaxed);
   const auto earned = static_cast<std::int64_t>(passes - std::exchange(passes_credited_, passes));
   credit_until_ =
       std::min(std::max(credit_until_, now) + kPassCredit * earned, now + kLivelyCredit * 2);
@@ -209,18 +214,17 @@ void Loop::block(Nanos duration) {
   // A near timeout reprograms the CPU's timer twice, which takes microseconds in a virtual machine.
   // So a lively loop leaves one timer running over many sleeps, and sometimes wakes early.
   const bool uses_timer = timer_.valid() && is_lively(before);
-  if (uses_timer && (timer_due_ <= before || timer_due_ > before + duration)) {
-    timer_due_ = before + duration;
-    const itimerspec setting{.it_value = timeout};
-    timerfd_settime(timer_.get(), 0, &setting, nullptr);
-  }
+  blocked_until_ = before + duration;
+  if (uses_timer) set_timer(before, blocked_until_);
   epoll_event events[8];
+  if (options_.takes_stand_ins) turn_.unlock();
   const int ready = wait_for_events(epoll_.get(), events, uses_timer ? nullptr : &timeout);
   // Where waiting fails (a kernel before 5.11), sleep by the clock rather than not at all.
   if (ready < 0 && errno != EINTR) {
     const timespec moment{0, options_.sleep_without_signal.count};
     nanosleep(&moment, nullptr);
   }
+  if (options_.takes_stand_ins) turn_.lock();
   for (int i = 0; i < ready; ++i) {
     if (auto* const member = static_cast<Pollable*>(events[i].data.ptr)) member->on_signal();
   }
@@ -228,6 +232,40 @@ void Loop::block(Nanos duration) {
   count(counters_.sleeps);
   const Nanos slept = std::max(monotonic_now() - before, Nanos{});
   count(counters_.sleep_ns, static_cast<std::uint64_t>(slept.count));
+}
+
+void Loop::set_timer(Nanos now, Nanos due) {
+  if (timer_due_ > now && timer_due_ <= due) return;
+  timer_due_ = due;
+  const std::int64_t left = (due - now).count;
+  const itimerspec setting{.it_value = {left / 1'000'000'000, left % 1'000'000'000}};
+  timerfd_settime(timer_.get(), 0, &setting, nullptr);
+}
+
+void Loop::hand_over(Amount amount) {
+  if (amount == Amount::kMuch) {
+    large_amounts_.fetch_add(1, std::memory_order_relaxed);
+  } else if (options_.takes_stand_ins && is_asleep_.load(std::memory_order_relaxed)) {
+    const std::unique_lock turn(turn_, std::try_to_lock);
+    if (turn && is_asleep_.load(std::memory_order_relaxed) && stand_in()) return;
+  }
+  wake();
+}
+
+// False: work is left for the loop's own thread.
+bool Loop::stand_in() {
+  const Nanos begun = monotonic_now();
+  if (is_lively(begun)) return false;
+  for (Nanos now = begun; now - begun < kStandInTime; now = monotonic_now()) {
+    std::uint32_t work = 0;
+    for (Pollable* member : members_) work += member->poll(now);
+    if (work != 0) continue;
+    const Nanos due = wake_time(now);
+    if (due <= now || !std::ranges::all_of(members_, &Pollable::arm)) return false;
+    if (due < blocked_until_) set_timer(now, due);
+    return true;
+  }
+  return false;
 }
 
 void Loop::wake() {

@@ -4,11 +4,15 @@
 // Idle policy. `poll` never sleeps: for dedicated cores. `adaptive` spins a little after the last
 // work (host/spin.h), then arms every member and blocks in epoll until a signal or the next
 // deadline. A loop that seldom has work, or has spun in vain lately, does not spin.
+//
+// Waking a thread takes longer than a pass with little work. So a loop may let the thread that
+// brings such work poll its members while it sleeps. One thread at a time has the members.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <mutex>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -32,6 +36,7 @@ class Loop {
     Nanos sleep_min{};                   // a nearer deadline is spun for
     Nanos sleep_max = milliseconds(100);
     Nanos sleep_without_signal = microseconds(100);  // while a member has none
+    bool takes_stand_ins = false;                    // see hand_over()
   };
 
   explicit Loop(const Options& options) : options_(options) {}
@@ -55,6 +60,10 @@ class Loop {
   // From any thread, after it has published work for a member: ends a sleep. Costs a system call
   // only when the loop sleeps.
   void wake();
+  // As wake(). But with `takes_stand_ins`, the caller does little work itself, unless the loop's
+  // thread is awake, or has often been given much lately.
+  enum class Amount : std::uint8_t { kLittle, kMuch };
+  void hand_over(Amount amount);
   // From any other thread: runs the function in the loop's thread, between two passes. False when
   // the loop, being stuck, did not begin it within `limit`. See loop_calls.h.
   bool call(const std::function<void()>& function, Nanos limit = kNever) {
@@ -65,6 +74,8 @@ class Loop {
   void set_idle(IdlePolicy idle);
   void count_crossed(std::uint64_t messages, std::uint64_t packets);  // see LoopReport
   IdlePolicy idle() const { return options_.idle; }
+  // Its thread neither polls a CPU of its own nor is a program's, so it may do another loop's work.
+  bool may_stand_in() const { return options_.idle == IdlePolicy::kAdaptive && loan_ == nullptr; }
 
   // From any thread.
   LoopReport report() const;
@@ -85,6 +96,8 @@ class Loop {
   bool sleep(Nanos now);
   Nanos wake_time(Nanos now) const;
   void block(Nanos duration);
+  void set_timer(Nanos now, Nanos due);
+  bool stand_in();
   void count_time(Nanos run, Nanos busy);
 
   Options options_;
@@ -105,6 +118,10 @@ class Loop {
   std::atomic<bool> is_asleep_{false};
   FileDescriptor epoll_, bell_, timer_;
   Nanos timer_due_;  // it does not fire earlier
+  // With `takes_stand_ins`. The loop's thread holds the mutex unless it is blocked.
+  std::mutex turn_;
+  Nanos blocked_until_;
+  std::atomic<std::uint64_t> large_amounts_{0};
   // Written in each pass. So they are not in the line of is_asleep_, which wake() reads elsewhere.
   alignas(64) Counters counters_;
 };
