@@ -156,15 +156,12 @@ MessagePointer Agent::make_event(std::shared_ptr<const EventBatch> batch, const 
 }
 
 void Agent::recycle(MessagePointer message) {
-  if (spare_messages_.size() == kSpareMessagesMax || message->bytes.capacity() > kSpareBytesMax) {
-    return;
+  if (spare_messages_.size() == kSpareMessagesMax) return;
+  if (message->batch == nullptr) {
+    if (message->bytes.capacity() > kSpareBytesMax) return;
+    if (message->kind != DIST_AGENT_RECEIPT) static_cast<MessageState&>(*message) = {};
   }
-  if (message->batch == nullptr && message->kind != DIST_AGENT_RECEIPT)
-    static_cast<MessageState&>(*message) = {};
-  message->batch.reset();
-  message->source.reset();  // the others have only these, and a weight that push() sets
-  message->stream = {};
-  message->sync = 0;
+  static_cast<MessageCore&>(*message) = {};
   spare_messages_.push_back(std::move(message));
 }
 

@@ -50,17 +50,25 @@ struct Failure {
   std::string_view why = {};
 };
 
-struct MessageState {
-  std::shared_ptr<Source> source;  // once the program has it
+// What each message uses. It stands together, so that an event touches few cache lines.
+struct MessageCore {
+  std::shared_ptr<Source> source;           // once the program has it
+  std::shared_ptr<const EventBatch> batch;  // of an event, in place of `bytes`
   machine::StreamId stream;
   Directory::Sync sync = 0;  // the program gets it when that is over
+  Nanos deadline = kNever;
+  std::size_t weight = 0;
+  std::uint32_t pieces_bytes = 0;  // of an entry whose body has to be read
+  bool is_lost = false;            // it is a machine::kLostEntry
+};
+
+struct MessageState {
   // Of calls and jobs.
   mutable RequestState progress;
   std::optional<std::size_t> taken_slot;  // in its source, once the program has it
   Nanos run_until = kNever;               // as the program has chosen at the start
   Address caller;
   std::uint64_t call = 0, results = 0;
-  Nanos deadline = kNever;
   mutable std::uint32_t parts = 0;  // of the reply, so far
   mutable bool has_lost_part = false;
   bool is_known_queued = false;  // to its caller
@@ -73,14 +81,12 @@ struct MessageState {
   bool is_last_attempt = false, is_spent = false;
   Nanos taken_at, extended_at, started_at;
   // Of an entry whose body has to be read.
-  std::uint32_t pieces_bytes = 0, headers_bytes = 0;
+  std::uint32_t headers_bytes = 0;
   std::string pieces_stream;
-  bool is_lost = false;  // it is a machine::kLostEntry
-  std::size_t weight = 0;
 };
 
 // Agent::make_message() makes it.
-struct Message : dist_agent_message_t, MessageState {
+struct Message : dist_agent_message_t, MessageCore, MessageState {
   Message() : dist_agent_message_t{} {}
   Message(const Message&) = delete;
   Message& operator=(const Message&) = delete;
@@ -101,8 +107,7 @@ struct Message : dist_agent_message_t, MessageState {
   std::size_t body_bytes() const { return headers.size + size; }
   std::string_view text() const { return {static_cast<const char*>(data), size}; }
 
-  std::string bytes;                        // name, zero, sender, zero, body
-  std::shared_ptr<const EventBatch> batch;  // of an event, in place of `bytes`
+  std::string bytes;  // name, zero, sender, zero, body
   std::size_t sender_at = 0, body_at = 0;
 };
 using MessagePointer = std::unique_ptr<Message>;

@@ -372,11 +372,10 @@ class Follower : public Hearer {
     Bytes rest;
   };
 
-  void take(const At& at, Bytes items) {
-    if (end_if_restored()) return;
-    Cursor& cursor = at->cursor;
+  // Moves the cursor behind the items. Returns those that were not told as missed.
+  [[gnu::flatten]] Bytes advance(Cursor& cursor, Bytes items) const {
     const std::uint64_t expected = cursor.next;
-    std::size_t skipped = 0, end = 0;  // the skipped ones were told as missed
+    std::size_t skipped = 0, end = 0;
     machine::for_each_item<machine::LogItem>(items, [&](const machine::LogItem& item) {
       end = static_cast<std::size_t>(item.payload.data() + item.payload.size() - items.data());
       if (item.position.value < expected) skipped = end;
@@ -385,9 +384,17 @@ class Follower : public Hearer {
       if (!name_.empty()) cursor.unread.add(item.position.value);
       return true;
     });
-    if (skipped == end) return;
+    return items.first(end).subspan(skipped);
+  }
+
+  void take(const At& at, Bytes items) {
+    if (end_if_restored()) return;
+    Cursor& cursor = at->cursor;
+    const std::uint64_t expected = cursor.next;
+    items = advance(cursor, items);
+    if (items.empty()) return;
     const auto batch = std::make_shared<EventBatch>();
-    batch->events.assign_range(items.first(end).subspan(skipped));
+    batch->events.assign_range(items);
     batch->sync = agent().directory().sync_for_entry();
     const std::string& topic = batch->names.emplace_front(results() == 0 ? at->name.substr(2) : "");
     defer(batch->weight(), [this, page = Page{at, cursor.stream, line().history(), expected, batch,
@@ -398,15 +405,13 @@ class Follower : public Hearer {
   }
 
   void push_next(Page& page) {
-    Reader reader(page.rest);
-    machine::LogItem item;
-    code(reader, item);
-    page.rest = reader.rest();
+    const auto item = machine::take_item<machine::LogItem>(page.rest);
     if (item.position.value < page.expected) return;
-    const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
+    std::forward_list<std::string>& names = page.batch->names;
+    const Entry entry =
+        decode_entry(item.payload, names.front()).value_or(Entry{.body = item.payload});
     MessagePointer event;
     if (pattern_[0] == kStreamLetters[DIST_AGENT_TOPIC] && entry.pieces_bytes == 0) {
-      std::forward_list<std::string>& names = page.batch->names;
       if (names.front() != text_in(entry.sender)) names.emplace_front(text_in(entry.sender));
       event = agent().make_event(page.batch, *page.topic, names.front(),
                                  entry.body.first(entry.headers_bytes),

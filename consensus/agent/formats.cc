@@ -93,12 +93,13 @@ void code(C& c, E& e) {
 namespace {
 
 template <typename Item>
-std::optional<Item> decode_as(Bytes bytes) {
+[[gnu::flatten]] std::optional<Item> decode_as(Bytes bytes, std::string_view valid_name = "") {
   Reader reader(bytes);
   Item item;
   code(reader, item);
-  const bool is_good =
-      reader.wrong() == Wrong::kNothing && fault_of_name(text_in(item.sender)).empty();
+  const std::string_view sender = text_in(item.sender);
+  const bool is_good = reader.wrong() == Wrong::kNothing &&
+                       ((!sender.empty() && sender == valid_name) || fault_of_name(sender).empty());
   return is_good ? std::optional(item) : std::nullopt;
 }
 
@@ -106,7 +107,7 @@ std::optional<Item> decode_as(Bytes bytes) {
 
 void append_bytes(Bytes bytes, Buffer& to) { to.append_range(bytes); }
 
-void append_entry(const Entry& head, Bytes headers, Bytes data, Buffer& row) {
+[[gnu::flatten]] void append_entry(const Entry& head, Bytes headers, Bytes data, Buffer& row) {
   const std::size_t at = row.size();
   row.resize(at + sizeof(std::uint32_t));
   machine::append_item(head, row);
@@ -131,7 +132,9 @@ Buffer encode(const Entry& entry) {
 }
 
 std::optional<Note> decode_note(Bytes bytes) { return decode_as<Note>(bytes); }
-std::optional<Entry> decode_entry(Bytes bytes) { return decode_as<Entry>(bytes); }
+std::optional<Entry> decode_entry(Bytes bytes, std::string_view valid_name) {
+  return decode_as<Entry>(bytes, valid_name);
+}
 
 std::string_view shortened(std::string_view text, std::size_t bytes_max) {
   if (text.size() <= bytes_max) return text;

@@ -139,7 +139,8 @@ Buffer encode(const Note& note);
 Buffer encode(const Entry& entry);
 // The results point into `bytes`.
 std::optional<Note> decode_note(Bytes bytes);
-std::optional<Entry> decode_entry(Bytes bytes);
+// A sender that equals `valid_name` is not checked again.
+std::optional<Entry> decode_entry(Bytes bytes, std::string_view valid_name = {});
 
 // Why it is no name, or with `is_pattern` no pattern; empty if it is one.
 std::string_view fault_of_name(std::string_view name, bool is_pattern = false);

@@ -66,10 +66,9 @@ class LogFollower final : public Source {
       return ++count > 0;
     });
     if (count == 0) return;
-    defer(batch->weight(), [this, batch, count, reader = Reader(batch->events),
+    defer(batch->weight(), [this, batch, count, rest = Bytes(batch->events),
                             history = agent().line().history()] mutable {
-      machine::LogItem item;
-      code(reader, item);
+      const auto item = machine::take_item<machine::LogItem>(rest);
       auto event = agent().make_event(batch, batch->names.front(), batch->sender, {}, item.payload);
       event->position = item.position.value;
       event->history = history;

@@ -68,9 +68,11 @@ class Reading final : public std::enable_shared_from_this<Reading> {
     if (range_.pieces_of == 0) range_.id = id;
     Part& part = parts_.front();
     const Bytes items = reader.rest();
-    std::size_t bytes = 0;
-    for (machine::LogItem item; reader.take(item) && item.position.value < part.end;)
+    std::size_t bytes = reader.next().number <= part.end ? items.size() : 0;
+    for (machine::LogItem item;
+         bytes < items.size() && reader.take(item) && item.position.value < part.end;) {
       bytes = items.size() - reader.rest().size();
+    }
     if (bytes > 0) on_items_(id, items.first(bytes));
     // A little less than fits, since sizes vary.
     const std::size_t fitting = line_.value_bytes_max() * reader.answer().count / body.size();

@@ -29,10 +29,7 @@ machine::Request take_write(bool is_put, Bytes& row) {
     row = run.others;
     return {.kind = Kind::kAppend, .value = run.first.subspan(machine::kEntryBytesMin)};
   }
-  Reader reader(row);
-  machine::PutItem item;
-  code(reader, item);
-  row = reader.rest();
+  const auto item = machine::take_item<machine::PutItem>(row);
   return {.kind = Kind::kPut, .key = item.key, .value = item.value, .lease = item.lease};
 }
 

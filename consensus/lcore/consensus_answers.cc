@@ -318,7 +318,7 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
   report.bytes_room = {state.registry.keys().bytes(), limits.registry_bytes_max};
   report.leases_room = {report.leases, limits.leases_max};
   report.sessions_room = {report.sessions, limits.sessions_max};
-  report.log_bytes_room = {state.log.bytes(), counts.program_log_bytes.most};
+  report.log_bytes_room = {counts.program_log_bytes.used, counts.program_log_bytes.most};
   report.history_bytes_room = {
       state.registry.history().bytes(),
       std::min(limits.history_bytes_max,

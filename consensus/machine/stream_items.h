@@ -253,6 +253,16 @@ bool for_each_item(Bytes row, With with) {
   return true;
 }
 
+// Returns the first item of a valid row, and moves behind it.
+template <typename Item>
+[[gnu::flatten]] Item take_item(Bytes& row) {
+  Reader reader(row);
+  Item item;
+  code(reader, item);
+  row = reader.rest();
+  return item;
+}
+
 // The payloads of consecutive entries: one, and a valid row of EntryItem right behind it.
 struct EntryRun {
   static constexpr std::size_t kSizeBytes = 4;

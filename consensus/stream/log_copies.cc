@@ -19,7 +19,7 @@ void LogCopies::forget_before(raft::Index first) {
   }
 }
 
-void LogCopies::serve(Read& read, std::size_t items_bytes_max) const {
+[[gnu::flatten]] void LogCopies::serve(Read& read, std::size_t items_bytes_max) const {
   auto run = runs_.lower_bound({read.stream, read.first});
   if (run == runs_.end() || run->first.first != read.stream || read.since_ns != 0) return;
   std::uint64_t position = run->second.first;

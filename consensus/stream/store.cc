@@ -15,6 +15,8 @@ using raft::durable::OpenMode;
 
 constexpr std::uint32_t kLandmarkBytes = 32 * 1024;
 constexpr std::size_t kPageBytes = 4096;
+// It goes to the disk at once. A whole file at a time would hold up the log's next flush.
+constexpr std::size_t kLargeWriteBytes = 128 * 1024;
 constexpr std::size_t kOpenFilesMax = 512;
 constexpr std::size_t kFlushesAtOnce = 4;
 constexpr std::uint32_t kNoEntry = std::numeric_limits<std::uint32_t>::max();
@@ -348,7 +350,8 @@ absl::Status Store::write_file(const Key& key, const Segment& segment) {
   if (file == nullptr) return status;
   dirty_.insert(key);
   status = file->write(written, segment.unwritten);
-  if (status.ok() && segment.bytes >= kFileBytes) file->begin_flush();
+  if (status.ok() && (segment.bytes >= kFileBytes || segment.unwritten.size() >= kLargeWriteBytes))
+    file->begin_flush();
   return status;
 }
 

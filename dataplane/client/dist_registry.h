@@ -212,7 +212,7 @@ DIST_NET_API dist_registry_error_t dist_registry_watch(dist_registry_t* registry
 
 /* One log for all programs of the cluster. Under Raft it is on the members' disks, and keeps the
  * latest 2 GiB, with 8 bytes counted for each entry. `ringroad topic declare ringroad.log
- * --max-bytes N` changes that. The Byzantine mode keeps 65,536 entries and 64 MiB at most. So a
+ * --size N` changes that. The Byzantine mode keeps 64 MiB in memory, and counts 64 bytes more. So a
  * program that appends much drops older entries of others. What must stay belongs into keys.
  *
  * Appends a payload to the cluster's log of applications; `position`, from 1 on, may be NULL. */

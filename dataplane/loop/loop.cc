@@ -23,6 +23,8 @@ constexpr std::uint32_t kExchangeWorkMax = 4;   // of a pass that handles a sing
 constexpr Nanos kBusyTurn = microseconds(150);  // less than a program spins
 constexpr Nanos kPassCredit = milliseconds(1), kLivelyCredit = milliseconds(100);
 constexpr Nanos kStandInTime = microseconds(200);  // a stand-in begins no pass after this time
+// For so long after much work, a short message may also lead to much.
+constexpr Nanos kLoadedTime = milliseconds(50);
 
 // One writer: a load and a store, not a locked instruction.
 void count(std::atomic<std::uint64_t>& counter, std::uint64_t n = 1) {
@@ -255,7 +257,9 @@ void Loop::hand_over(Amount amount) {
 // False: work is left for the loop's own thread.
 bool Loop::stand_in() {
   const Nanos begun = monotonic_now();
-  if (is_lively(begun)) return false;
+  const std::uint64_t large = large_amounts_.load(std::memory_order_relaxed);
+  if (std::exchange(large_amounts_seen_, large) != large) loaded_until_ = begun + kLoadedTime;
+  if (begun < loaded_until_) return false;
   for (Nanos now = begun; now - begun < kStandInTime; now = monotonic_now()) {
     std::uint32_t work = 0;
     for (Pollable* member : members_) work += member->poll(now);

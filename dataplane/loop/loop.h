@@ -61,7 +61,7 @@ class Loop {
   // only when the loop sleeps.
   void wake();
   // As wake(). But with `takes_stand_ins`, the caller does little work itself, unless the loop's
-  // thread is awake, or has often been given much lately.
+  // thread is awake, or has been given much lately.
   enum class Amount : std::uint8_t { kLittle, kMuch };
   void hand_over(Amount amount);
   // From any other thread: runs the function in the loop's thread, between two passes. False when
@@ -120,7 +120,8 @@ class Loop {
   Nanos timer_due_;  // it does not fire earlier
   // With `takes_stand_ins`. The loop's thread holds the mutex unless it is blocked.
   std::mutex turn_;
-  Nanos blocked_until_;
+  Nanos blocked_until_, loaded_until_;
+  std::uint64_t large_amounts_seen_ = 0;
   std::atomic<std::uint64_t> large_amounts_{0};
   // Written in each pass. So they are not in the line of is_asleep_, which wake() reads elsewhere.
   alignas(64) Counters counters_;

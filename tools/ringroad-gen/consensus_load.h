@@ -26,6 +26,7 @@ struct ConsensusLoad {
   std::uint64_t rate_per_s = 0;    // 0: closed loop
   std::uint32_t read_percent = 0;  // of the requests
   consensus::Consistency reads = consensus::Consistency::kLinearizable;
+  std::uint32_t message_bytes_max = 64 << 10;  // of the nodes; it limits a batch of writes
   bool is_compressible = false;
   bool spreads = false;  // over all nodes; otherwise the leader is asked, as far as it is known
   Nanos warmup{};

@@ -5,6 +5,8 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/client/registry_words.h"
+#include "dataplane/base/check.h"
 #include "tools/ringroad-gen/consensus_role.h"
 
 namespace ringroad::gen {
@@ -19,7 +21,17 @@ void ConsensusRole::begin(std::uint32_t c, Ask ask, Nanos intended, Nanos now) {
   slot.ask = ask;
   slot.intended = intended;
   slot.first_asked = now;
-  client.registry.ask(question_of(slot), index, now + load_.give_up);
+  if (ask == Ask::kWrite) {
+    const std::uint64_t count = slot.written + 1;
+    std::memcpy(value_.data(), &count, sizeof count);
+    static_assert(kDepthMax <= DIST_REGISTRY_WRITES_MAX);
+    RR_CHECK(client.writes &&
+             client.writes->add(
+                 {.is_put = true, .key = bytes_in(slot.key), .value = value_, .token = index}, now,
+                 load_.give_up));
+  } else {
+    client.registry.ask(question_of(slot), index, now + load_.give_up);
+  }
   has_begun_ = true;
   slot.is_waiting = true;
   ++under_way_;
@@ -33,17 +45,16 @@ void ConsensusRole::end_requests() {
     slot.is_lost |= slot.is_waiting;
     slot.is_waiting = false;
   }
-  for (Client& client : clients_) client.registry.forget_all();
+  for (Client& client : clients_) {
+    client.writes.reset();
+    client.registry.forget_all();
+  }
   under_way_ = 0;
 }
 
 RegistryQuestion ConsensusRole::question_of(const Slot& slot) {
   using machine::Kind;
-  const std::uint64_t count = slot.written + 1;
   switch (slot.ask) {
-    case Ask::kWrite:
-      std::memcpy(value_.data(), &count, sizeof count);
-      return {.request = {.kind = Kind::kPut, .key = bytes_in(slot.key), .value = value_}};
     case Ask::kRead:
       return {.request = {.kind = Kind::kGet, .key = bytes_in(slot.key)},
               .consistency = static_cast<std::uint8_t>(load_.reads)};
@@ -59,28 +70,37 @@ RegistryQuestion ConsensusRole::question_of(const Slot& slot) {
   }
 }
 
-void ConsensusRole::on_end(const RegistryEnd& end) {
-  Slot& slot = slots_[end.tag];
+void ConsensusRole::take_ends(Client& client) {
+  while (const auto end = client.registry.poll_end()) {
+    if ((end->tag & WritePipeline::kTagBit) == 0) {
+      on_end(static_cast<std::uint32_t>(end->tag), end->error, end->body);
+    } else if (client.writes) {
+      client.writes->on_end(*end, state_.at);
+    }
+  }
+  for (dist_registry_write_t write; client.writes && client.writes->take_reports({&write, 1}) == 1;)
+    on_end(static_cast<std::uint32_t>(write.token), write.error, {});
+}
+
+void ConsensusRole::on_end(std::uint32_t index, dist_registry_error_t error, machine::Bytes body) {
+  Slot& slot = slots_[index];
   slot.is_waiting = false;
   --under_way_;
   const bool is_read = slot.ask == Ask::kRead || slot.ask == Ask::kCheck;
-  if (end.error == DIST_REGISTRY_OK || (is_read && end.error == DIST_REGISTRY_NOT_FOUND)) {
-    on_answer(slot, end.reader());
-  } else if (end.body.empty()) {
+  if (error == DIST_REGISTRY_OK || (is_read && error == DIST_REGISTRY_NOT_FOUND)) {
+    on_answer(slot, machine::AnswerReader(body));
+  } else if (error < 0 || error == DIST_REGISTRY_SESSION_UNKNOWN) {
     ++state_.counters.unanswered;
     slot.is_lost = true;
     return;
   } else {
     if (++state_.counters.refused == 1) {
-      failure_ = absl::StrCat("the registry refused a request (status ",
-                              static_cast<int>(end.reader().answer().status), ") for key \"",
-                              slot.key, "\"; fix: fewer clients, or less depth or size");
+      failure_ = absl::StrCat("the registry refused a request for key \"", slot.key, "\" (",
+                              text_of(error), "); fix: fewer clients, or less depth or size");
     }
     if (slot.ask == Ask::kRemove) has_keys_ = false;  // or it would be asked again
   }
-  if (takes_free(slot.ask)) {
-    clients_[slot.client].free.push_back(static_cast<std::uint32_t>(end.tag));
-  }
+  if (takes_free(slot.ask)) clients_[slot.client].free.push_back(index);
 }
 
 void ConsensusRole::on_answer(Slot& slot, machine::AnswerReader reader) {

@@ -21,6 +21,10 @@ constexpr Nanos kDrainMax = seconds(20);
 
 }  // namespace
 
+ConsensusRole::Client::Client(std::uint16_t name, const ConsensusLoad& load)
+    : registry({.name = name, .patience = load.patience, .grace = kOverdue, .insists = true}),
+      writes(std::in_place, registry, load.message_bytes_max) {}
+
 ConsensusRole::ConsensusRole(const ConsensusLoad& load)
     : load_(load),
       prng_(load.seed),
@@ -34,12 +38,8 @@ ConsensusRole::ConsensusRole(const ConsensusLoad& load)
   if (!load_.is_compressible) {
     for (std::byte& byte : value_) byte = static_cast<std::byte>(fill.next());
   }
-  for (std::uint32_t c = 0; c < load_.clients; ++c) {
-    clients_.push_back({RegistryClient({.name = static_cast<std::uint16_t>(c),
-                                        .patience = load_.patience,
-                                        .grace = kOverdue,
-                                        .insists = true})});
-  }
+  for (std::uint32_t c = 0; c < load_.clients; ++c)
+    clients_.emplace_back(static_cast<std::uint16_t>(c), load_);
   slots_.resize(std::size_t{load_.clients} * load_.depth);
   for (std::uint32_t i = 0; i < slots_.size(); ++i) {
     slots_[i].client = i / load_.depth;
@@ -208,12 +208,16 @@ std::uint32_t ConsensusRole::serve_clients(Nanos now, Sender& sender) {
   const std::uint64_t repeated = state_.counters.repeated;
   serve_at_ = now + kServeInterval;
   for (std::uint32_t c = 0; c < clients_.size(); ++c) {
-    RegistryClient& registry = clients_[c].registry;
-    if (registry.next_deadline() > now) continue;
-    registry.on_time(now);
-    if (home(c) == sender.self()) send(clients_[c], now, sender);
-    while (const auto end = registry.poll_end()) on_end(*end);
+    Client& client = clients_[c];
+    RegistryClient& registry = client.registry;
+    if (client.writes) client.writes->send(now, true);
+    if (registry.next_deadline() <= now) {
+      registry.on_time(now);
+      if (home(c) == sender.self()) send(client, now, sender);
+    }
+    take_ends(client);
     if (registry.next_deadline() <= now) serve_at_ = now;
+    if (client.writes) serve_at_ = std::min(serve_at_, client.writes->next_deadline());
   }
   return static_cast<std::uint32_t>(state_.counters.repeated - repeated);
 }
@@ -279,9 +283,10 @@ DeliverResult ConsensusRole::on_message(const InboundMessage& message) {
       header.outcome == host::RegistryOutcome::kOtherVersion) {
     failure_ = "the node does not understand what it is asked; fix: use a generator of its version";
   }
-  RegistryClient& registry = clients_[client].registry;
-  registry.on_reply(bytes, state_.at);
-  while (const auto end = registry.poll_end()) on_end(*end);
+  Client& asker = clients_[client];
+  asker.registry.on_reply(bytes, state_.at);
+  take_ends(asker);
+  if (asker.writes) serve_at_ = std::min(serve_at_, asker.writes->next_deadline());
   return DeliverResult::kDelivered;
 }
 

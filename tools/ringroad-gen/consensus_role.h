@@ -5,7 +5,7 @@
 // Each place for a request has a key of its own, and writes its own count there. So the right
 // result of each read is known. At the end all keys are read back, and no acknowledged write may be
 // missing. Then all keys are deleted. Each client is a RegistryClient, which repeats what gets no
-// answer.
+// answer. Its writes gather in batches, as the library's pipelined ones do.
 //
 // Closed loop: a client asks again when it was answered, `batch` requests at a time. Open loop
 // (`rate_per_s`): requests are due by the clock, however earlier ones fared, and latency counts
@@ -17,11 +17,12 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "consensus/client/registry_client.h"
+#include "consensus/client/write_pipeline.h"
 #include "consensus/core/node_set.h"
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/prng.h"
@@ -113,9 +114,12 @@ class ConsensusRole final : public Role {
     std::uint64_t written = 0;  // as acknowledged
     std::string key;
   };
-  // A question's tag is the index of its slot.
+  // A question's tag, and a write's token, is the index of its slot.
   struct Client {
+    Client(std::uint16_t name, const ConsensusLoad& load);
+
     RegistryClient registry;
+    std::optional<WritePipeline> writes;  // empty once the load has ended
     std::vector<std::uint32_t> free = {};
     raft::NodeSet nodes_asked = {};
   };
@@ -132,14 +136,15 @@ class ConsensusRole final : public Role {
   void begin(std::uint32_t client, Ask ask, Nanos intended, Nanos now);
   void end_requests();
   RegistryQuestion question_of(const Slot& slot);
-  void on_end(const RegistryEnd& end);
+  void take_ends(Client& client);
+  void on_end(std::uint32_t index, dist_registry_error_t error, machine::Bytes body);
   void on_answer(Slot& slot, machine::AnswerReader reader);
 
   ConsensusLoad load_;
   Prng prng_;
   std::string folder_, folder_end_;  // all keys of this run, as a range
   std::vector<std::byte> value_;     // the count, and a filling
-  std::vector<Client> clients_;
+  std::deque<Client> clients_;
   std::vector<Slot> slots_;
   std::vector<std::byte> answer_;
   Schedule schedule_;

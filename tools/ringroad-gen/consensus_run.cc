@@ -131,6 +131,7 @@ int run_on_node(const Options& options) {
                                .medium = node.medium},
                        .load = load_of(options, {node.self})};
   facts.run.machine.kernels = node.kernels;
+  facts.load.message_bytes_max = node.message_bytes_max;
   ConsensusRole role{facts.load};
   ConsensusSession session{role, std::move(facts), options, [&host] { (*host)->stop(); }};
   session.start();

@@ -231,7 +231,8 @@ def test_a_snapshot_brings_back_who_was_away_too_long(scene):
 
 def test_programs_propose_and_read_in_order_and_are_told_what_is_gone(scene):
     cluster = Cluster(scene)
-    cluster.ask(1, "topic", "declare", "ringroad.log", "--max-bytes", "8000000")
+    limited = cluster.ask(1, "topic", "declare", "ringroad.log", "--size", "8000000", "-j")
+    assert limited.json()["bytes_max"] == 8_000_000
     done = scene.run(scene.program("tests/e2e/consensus/proposals"), 2, cluster.configs[2],
                      seconds=240)  # fmt: skip
     assert done.code == 0, done.tail()

@@ -56,6 +56,42 @@ TEST_F(NamedFollower, GetsTheTopicsThatWereMadeWhileItWasAway) {
   EXPECT_EQ(run("talk.*", "newcomer"), Events{});
 }
 
+TEST_F(NamedFollower, ContinuesAtTheFirstEventThatItHasNotReleased) {
+  publish("talk", "before");
+  EXPECT_EQ(run("talk"), Events{});
+  Agent& other = world_.open("other");
+  std::vector<std::string> texts;
+  for (int round = 0; round < 20; ++round) {
+    Agent& sender = round % 2 == 0 ? writer_ : other;
+    for (int i = 0; i < 100; ++i) texts.push_back(sender.name() + std::to_string(texts.size()));
+    std::vector<dist_agent_bytes_t> events;
+    for (const std::string& text : std::span(texts).last(100))
+      events.push_back({text.data(), text.size()});
+    dist_agent_written_t written{};
+    ASSERT_EQ(append(sender, "t/talk", sender.new_entry(), events, world_.soon(), written),
+              DIST_AGENT_OK);
+  }
+
+  Agent& reader = world_.open("reader", 2);
+  std::shared_ptr<Source> source;
+  ASSERT_EQ(follow(reader, "talk", {DIST_AGENT_TOPIC, DIST_AGENT_FROM_NOW, 0, "audit"},
+                   world_.soon(), source),
+            DIST_AGENT_OK);
+  std::vector<MessagePointer> events(texts.size());
+  for (MessagePointer& event : events) ASSERT_EQ(source->next(world_.soon(), event), DIST_AGENT_OK);
+  constexpr std::size_t kKept = 1'234;
+  for (std::size_t step = 0; step < events.size(); ++step) {
+    const std::size_t i = step * 7 % events.size();
+    ASSERT_EQ(events[i]->text(), texts[i]);
+    ASSERT_TRUE(texts[i].starts_with(events[i]->sender) && *events[i]->sender != '\0');
+    ASSERT_STREQ(events[i]->name, "talk");
+    if (i != kKept) source->on_release(*events[i]);
+  }
+  world_.run_for(seconds(1));
+  World::halt(reader);
+  EXPECT_EQ(run("talk"), Events(texts.begin() + kKept, texts.end()));
+}
+
 TEST_F(NamedFollower, GetsThemAlsoIfNoTopicHasItsPosition) {
   for (const auto& [pattern, topic] :
        {std::pair{"a.>", "a.b.c"}, std::pair{"literal", "literal"}}) {

@@ -27,6 +27,7 @@ class Member final : public Pollable {
   std::uint32_t poll(Nanos) override {
     if (log != nullptr) *log += name;
     ++polls;
+    if (work != 0) worker = std::this_thread::get_id();
     return work.exchange(0);
   }
   bool arm() override { return is_armed = work == 0; }
@@ -43,6 +44,7 @@ class Member final : public Pollable {
   std::atomic<std::uint32_t> work{0};
   std::atomic<bool> is_armed{false};  // its loop sleeps, or is about to
   std::atomic<std::uint64_t> polls{0};
+  std::atomic<std::thread::id> worker;  // of the latest work
   FileDescriptor bell;
   bool signals = true;
   Nanos deadline = kNever;
@@ -54,6 +56,10 @@ class Member final : public Pollable {
 // A loop in a thread of its own that sleeps for ever unless something wakes it.
 class LoopTest : public testing::Test {
  protected:
+  explicit LoopTest(bool takes_stand_ins = false)
+      : loop_({.spin = {.us = 50, .yields = false},
+               .sleep_max = seconds(3'600),
+               .takes_stand_ins = takes_stand_ins}) {}
   void start() {
     thread_ = std::thread([this] { loop_.run(); });
     ASSERT_TRUE(becomes([&] { return loop_.report().passes > 0; }));
@@ -80,9 +86,61 @@ class LoopTest : public testing::Test {
   }
 
   Member member_;
-  Loop loop_{{.spin = {.us = 50, .yields = false}, .sleep_max = seconds(3'600)}};
+  Loop loop_;
   std::thread thread_;
 };
+
+class StandIns : public LoopTest {
+ protected:
+  StandIns() : LoopTest(true) {}
+  // Whether the caller has done the work.
+  bool hand_over(Loop::Amount amount) {
+    EXPECT_TRUE(falls_asleep());
+    member_.work = 1;
+    loop_.hand_over(amount);
+    EXPECT_TRUE(becomes([&] { return member_.work == 0; }));
+    return member_.worker == std::this_thread::get_id();
+  }
+};
+
+TEST_F(StandIns, DoLittleWorkButNotMuchAndNotSoonAfterMuch) {
+  ASSERT_TRUE(loop_.add(member_).ok());
+  start();
+  EXPECT_TRUE(becomes([&] { return hand_over(Loop::Amount::kLittle); }));
+  EXPECT_FALSE(hand_over(Loop::Amount::kMuch));
+  EXPECT_FALSE(hand_over(Loop::Amount::kLittle));
+  EXPECT_TRUE(becomes([&] { return hand_over(Loop::Amount::kLittle); }));
+}
+
+TEST_F(StandIns, LoseNoWorkAndKeepADeadlineThatTheirPassHasSet) {
+  struct Timed final : Pollable {
+    std::uint32_t poll(Nanos now) override {
+      if (now >= due) {
+        due = kNever;
+        ++rung;
+      }
+      if (asked.exchange(false)) due = now + microseconds(300);
+      return 0;
+    }
+    bool arm() override { return !asked; }
+    void disarm() override {}
+    Nanos next_deadline() const override { return due; }
+
+    Nanos due = kNever;
+    std::atomic<bool> asked{false};
+    std::atomic<int> rung{0};
+  } timed;
+  ASSERT_TRUE(loop_.add(timed).ok());
+  start();
+  for (int i = 1; i <= 300; ++i) {
+    timed.asked = true;
+    loop_.hand_over(Loop::Amount::kLittle);
+    if (becomes([&] { return timed.rung == i; })) continue;
+    ADD_FAILURE() << "deadline " << i << " was missed";
+    break;
+  }
+  loop_.remove(timed);
+}
 
 TEST_F(LoopTest, PollsItsMembersInTheOrderOfTheirAddition) {
   std::string log;

@@ -1,5 +1,6 @@
 #include "tools/ringroad/agents/streams.h"
 
+#include "dataplane/base/agent_names.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/agents/queue_settings.h"
 #include "tools/ringroad/formats/fields.h"
@@ -144,9 +145,16 @@ absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
     // First, so that nothing changes in a cluster that does not support it.
     if (!changes.empty()) Queue(agent, name, timeout_of(session)).configure(changes);
     agent.declare(kind, name, keep, timeout_of(session));
+    const bool is_topic = kind == DIST_AGENT_TOPIC;
+    if (is_topic && name == kOrderedLogTopic) {
+      return session.print(
+          {{"schema_version", 1}, {"name", name}, {"bytes_max", keep.bytes_max}},
+          cat(name, " ",
+              limits_text({.bytes_max = keep.bytes_max, .when_full = DIST_AGENT_DROP_OLDEST}, true),
+              "\n"));
+    }
     const auto after = find_stream(session, agent, kind, name);
     if (!after) return absl::AbortedError(cat(printable(name), ": removed meanwhile"));
-    const bool is_topic = kind == DIST_AGENT_TOPIC;
     json answer = {{"schema_version", 1}, {"name", name}};
     answer.update(limits_json(after->keep, is_topic));
     if (kind == DIST_AGENT_QUEUE) answer.update(queue_settings_json(after->queue));

@@ -232,7 +232,8 @@ std::vector<Command> topic_commands() {
            "Omitted limits are unchanged. By default, a full topic drops only events that no "
            "named follower or group still needs, and otherwise publishers wait. With drop, "
            "it drops the oldest events in any case. With wait or refuse, it drops nothing "
-           "before a named follower has read it, and publishers wait or fail immediately.",
+           "before a named follower has read it, and publishers wait or fail immediately. "
+           "The ordered log, ringroad.log, takes only --size.",
        .arguments = {topic},
        .options = {{"--size", "maximum size: 500K, 64M, 2G, or any (default: any)", "BYTES"},
                    {"--age", "maximum age of events: 90, 10m, 24h; 0: no limit (default: 0)",
