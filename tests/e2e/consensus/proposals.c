@@ -13,6 +13,8 @@
 #define LARGE_BYTES ((size_t)60000)
 #define LARGE_COUNT 400
 
+enum { kThreads = 8, kEach = 200, kPipelined = 50000 };
+
 static int failures = 0;
 
 static int check(int is_true, const char* what) {
@@ -61,8 +63,6 @@ static void read_what_is_gone(dist_registry_t* registry) {
             count == 1 && entry.position == gone + 1 && entry.size == LARGE_BYTES,
         "what follows is there");
 }
-
-enum { kThreads = 8, kEach = 200, kPipelined = 50000 };
 
 static void* propose_some(void* thread) {
   for (uint32_t i = 0; i < kEach; ++i) {

@@ -121,14 +121,15 @@ TEST(ByzantinePaths, OneFarMemberNeitherStretchesTheTimeoutNorSlowsTheOthers) {
   EXPECT_LE(cluster.any(1).counts().byzantine.timeouts, 1U);
 }
 
-TEST(ByzantinePaths, BulkWritesCrossEachLinkAboutOnce) {
-  for (const Nanos path : {milliseconds(1), kFarPath}) {
+// On a short and slow path, up to twice as many bytes are sent, depending on when the writes begin.
+TEST(ByzantinePaths, BulkWritesCrossAFarLinkOnceAndANearOneAtMostTwice) {
+  for (const auto& [path, crossings] : {std::pair{milliseconds(1), 2U}, {kFarPath, 1U}}) {
     FourMembers cluster;
     cluster.set_all_paths({path, kSlowRate});
     cluster.run_for(seconds(1));
     const Nanos took = cluster.put_large(2, 100, 32);  // 4 s of the link
     EXPECT_LT(took, seconds(9));
-    EXPECT_LT(cluster.bytes_sent(), 2 * 3 * 5'000'000U);
+    EXPECT_LT(cluster.bytes_sent(), crossings * 3 * 5'250'000U);  // with votes and heads
   }
 }
 

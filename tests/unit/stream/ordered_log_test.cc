@@ -1,5 +1,7 @@
 // The ordered log as a stream on three replicas.
 #include "consensus/machine/batch_items.h"
+#include "consensus/machine/memory.h"
+#include "consensus/machine/stream_names.h"
 #include "tests/unit/stream/stream_cluster.h"
 
 namespace ringroad::consensus {
@@ -7,6 +9,8 @@ namespace {
 
 class OrderedLog : public testing::Test {
  protected:
+  explicit OrderedLog(const ReplicaConfig& config = short_log_of_streams()) : cluster_(1, config) {}
+
   void await_level(machine::Level level) {
     ASSERT_TRUE(cluster_.run_until(
         [&] {
@@ -20,7 +24,8 @@ class OrderedLog : public testing::Test {
     return all_[all_.size() + 1] = std::to_string(all_.size()) + std::string(padding, '.');
   }
   void append_one(std::size_t padding = 0) {
-    EXPECT_EQ(cluster_.told(1, machine::append(next_payload(padding))).answer.value, all_.size());
+    const Told said = cluster_.told(1, machine::append(next_payload(padding)));
+    EXPECT_EQ(said.answer.value, all_.size());
   }
   void append_batch(std::uint32_t count, std::size_t padding) {
     std::vector<std::byte> row;
@@ -34,7 +39,7 @@ class OrderedLog : public testing::Test {
     Entries read;
     for (;; position = read.rbegin()->first + 1) {
       const Told said = cluster_.told(node, machine::read_log(position));
-      EXPECT_TRUE(is_ok(said)) << "at " << position;
+      EXPECT_TRUE(is_ok(said)) << "at " << position << ": " << static_cast<int>(said.outcome) << ", " << static_cast<int>(said.answer.status);
       if (said.answer.count == 0) return read;
       read.merge(entries_in(said));
     }
@@ -90,7 +95,18 @@ TEST_F(OrderedLog, EntriesOfThePreviousLevelStayUntilTheLimitDropsThem) {
   EXPECT_EQ(cluster_.any(1).machine().state().log.bytes(), 0U);
 }
 
-TEST_F(OrderedLog, TheLargestPayloadIsReadFromItsFile) {
+class OrderedLogOfLargeMessages : public OrderedLog {
+ protected:
+  OrderedLogOfLargeMessages() : OrderedLog(large_messages()) {}
+
+  static ReplicaConfig large_messages() {
+    ReplicaConfig config = short_log_of_streams();
+    config.message_bytes_max = 2 << 20;
+    return config;
+  }
+};
+
+TEST_F(OrderedLogOfLargeMessages, TheLargestPayloadIsReadFromItsFile) {
   await_level(machine::kLevelKnown);
   append_one(machine::kPayloadBytesMax - 1);
   for (int i = 0; i < 250; ++i) append_one(2'000);
