@@ -279,6 +279,7 @@ void Appender::fail_from(At batch, dist_agent_error_t error, const std::string& 
     author->unwritten_bytes -= std::exchange(batch->counted_bytes, 0);
     tell(*batch, {.tokens = batch->tokens, .error = error, .why = why, .stopped_stream = stream_});
     batch->has_failed = true;
+    if (author->is_shared) return;
   }
 }
 

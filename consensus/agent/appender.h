@@ -33,6 +33,7 @@ struct Author {
   // The token of its latest stored entry, even if it was told that this had timed out.
   std::optional<std::uint64_t> last_stored = {};
   bool is_last_unknown = false;
+  bool is_shared = false;    // by independent writers, so an entry's timeout fails no later batch
   bool adds_singly = false;  // so its last batch may wait for more (consensus/client/gathering.h)
 };
 

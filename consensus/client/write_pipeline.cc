@@ -114,7 +114,7 @@ bool WritePipeline::add(const Write& write, Nanos now, Nanos timeout) {
     return false;
   }
   if (fault != DIST_REGISTRY_OK || failure_at_) {
-    const auto error = fault != DIST_REGISTRY_OK ? fault : reports_[*failure_at_].error;
+    const auto error = fault != DIST_REGISTRY_OK ? fault : failure();
     reports_.push_back({.token = write.token, .error = error});
     return true;
   }

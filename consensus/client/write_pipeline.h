@@ -51,6 +51,10 @@ class WritePipeline {
   bool has_unended() const { return unended_ > 0; }
   // No write can take effect any more, not even one that was reported as failed.
   bool is_settled() const { return batches_.empty(); }
+  // With which later writes fail, until the program has taken its report.
+  dist_registry_error_t failure() const {
+    return failure_at_ ? reports_[*failure_at_].error : DIST_REGISTRY_OK;
+  }
   // Once it is settled. DIST_REGISTRY_NOT_FOUND: none. _SESSION_UNKNOWN: it cannot be told.
   dist_registry_error_t last_stored(std::uint64_t& token) const;
   // Of the latest write that has met a limit.

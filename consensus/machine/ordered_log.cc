@@ -45,11 +45,8 @@ LogPosition compacted_in_log(const State& state) {
 Answer append_to_log(State& state, const Request& request, Index index) {
   const LogPosition before = last_in_log(state);
   if (!state.rules().stores_ordered_log) {
-    Limits limits = state.limits;
-    // So many entries are more than the default bytes, which are then the only bound.
-    if (state.has_agreed_on_batches) limits.log_entries_max = kLimitsCeiling.log_entries_max;
     entries_of(request).for_each([&](Bytes entry) {
-      state.log.append(entry.subspan(kEntryBytesMin), limits,
+      state.log.append(entry.subspan(kEntryBytesMin), state.limits,
                        state.shares().bytes_of_part(kOrderedLogPart));
       return true;
     });

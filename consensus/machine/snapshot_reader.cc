@@ -123,12 +123,9 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
       return rules_of(h.level).bounds_memory ? with_reserve(limit) : limit;
     };
     const std::array maximum = {
-        most(l.leases_max),
-        most(l.sessions_max),
-        most(l.keys_max),
-        l.history_events_max + 2 * std::uint64_t{kDeletesMax},
-        h.has_agreed_on_batches ? kLimitsCeiling.log_entries_max : l.log_entries_max,
-        most(kStreamsMax)};
+        most(l.leases_max), most(l.sessions_max),
+        most(l.keys_max),   l.history_events_max + 2 * std::uint64_t{kDeletesMax},
+        l.log_entries_max,  most(kStreamsMax)};
     for (std::size_t i = 0; i < maximum.size(); ++i) {
       if (h.counts[i] > maximum[i]) return false;
     }

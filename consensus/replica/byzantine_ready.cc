@@ -222,8 +222,11 @@ void ByzantineReplica::offer_batches() {
 
 void ByzantineReplica::on_offer_of_batches(NodeId origin) {
   knows_batches_.insert(origin);
-  if ((core_->members().all() - knows_batches_).empty())
-    machine_->state().has_agreed_on_batches = true;
+  if (!(core_->members().all() - knows_batches_).empty()) return;
+  machine::State& state = machine_->state();
+  state.has_agreed_on_batches = true;
+  // The default bytes hold fewer entries than that, so they become the ordered log's only bound.
+  state.limits.log_entries_max = machine::kLimitsCeiling.log_entries_max;
 }
 
 }  // namespace ringroad::consensus

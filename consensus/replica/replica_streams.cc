@@ -153,6 +153,7 @@ void Replica::on_stream_read(const stream::Read& read) {
   if (read.purpose == stream::Read::Purpose::kBurial) return on_burial_read(read);
   const RequestSlot slot = slot_of(read);
   if (requests_.find(slot) == nullptr) return;
+  query_work_ += read.count + read.items.size() / 128;  // so that many readers take turns
   if (lacks_reply_space(requests_.at(slot))) return ask_again_soon(slot);
   if (requests_.at(slot).kind == Kind::kReadLog)
     return read.is_lacking ? ask_again_soon(slot) : answer_with_log_entries(slot, read);

@@ -82,6 +82,10 @@ RegistryEnd dist_registry::ask(const RegistryQuestion& question, std::uint32_t t
       !drive(deadline, [this] { return writes_.is_settled(); })) {
     return {.error = DIST_REGISTRY_TIMED_OUT};
   }
+  const bool is_of_lease =
+      kind == machine::Kind::kGrantLease || kind == machine::Kind::kRevokeLease;
+  if (keeps_order && !is_of_lease && writes_.failure() != DIST_REGISTRY_OK)
+    return {.error = writes_.failure()};
   end_.reset();
   client_.ask(question, 0, deadline);
   drive(kNever, [this] { return end_.has_value(); });
@@ -200,6 +204,8 @@ void dist_registry::keep_listing(Listing listing) {
 
 dist_registry_error_t dist_registry::start_write(const WritePipeline::Write& write,
                                                  std::uint32_t timeout_ms) {
+  if (check_sizes({.key = write.key, .value = write.value}) == DIST_REGISTRY_INVALID_ARGUMENT)
+    return DIST_REGISTRY_INVALID_ARGUMENT;
   const bool is_alone = writes_.is_settled();
   const Nanos now = monotonic_now();
   if (is_alone && context_->is_attached()) context_->check_alive();  // as in ask()

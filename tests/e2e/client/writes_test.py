@@ -44,6 +44,29 @@ with ringroad.Registry(1) as registry:
         time.sleep(0.01)
     assert error_of(hopeless)
 """
+OUTAGE = """
+import os, sys, time, ringroad
+with ringroad.Registry(1) as registry:
+    registry.put("key", "opens the session", timeout=60)
+    print("written", flush=True)
+    number, first, failures = 1, 1, 0  # `first` is the entry that the write after `base` carries
+    base = 0
+    while not os.path.exists(sys.argv[1]) or not failures:
+        try:
+            started = registry.propose_nowait(b"%d" % number, timeout=0.5).number
+            number += 1
+            time.sleep(0.0002)
+        except ringroad.RegistryError:
+            failures += 1
+            print("failed", flush=True)
+            number = first = first + max(registry.last_stored(timeout=120) - base, 0)
+            base = started
+    number = first + max(registry.last_stored(timeout=120) - base, 0)
+    entries = []
+    while page := registry.read_log(len(entries) + 1, timeout=1):
+        entries += [int(data) for _, data in page]
+    assert entries == list(range(1, number)), (len(entries), number)
+"""
 
 
 def start(scene, script):
@@ -69,6 +92,16 @@ def test_each_write_takes_effect_once_though_every_node_is_killed_in_turn(scene)
         scene.dataplane(config)
         lines = len(writer.out)
         writer.wait_until(lambda: len(writer.out) > lines + 1, "more writes", 200)
+    finish(scene, writer)
+
+
+def test_a_writer_that_reads_no_results_is_told_of_a_timeout_and_leaves_no_hole(scene):
+    configs, dataplanes, writer = start(scene, OUTAGE)
+    for dataplane in dataplanes[1:]:
+        dataplane.kill()
+    writer.wait_for("failed")
+    for config in configs[1:]:
+        scene.dataplane(config)
     finish(scene, writer)
 
 

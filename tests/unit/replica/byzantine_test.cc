@@ -100,6 +100,26 @@ TEST(ByzantineReplica, BatchesBeginWhenEveryMemberHasOfferedThem) {
   EXPECT_EQ(machine::text_of(machine::told(read.bytes).entries.at(0).payload), "second");
 }
 
+TEST(ByzantineReplica, ASnapshotKeepsAsManyEntriesAsTheOrderedLogsBytesHold) {
+  ReplicaCluster cluster(Mode{});
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.any(2).machine().state().has_batches(); },
+                                "all to agree", seconds(60)));
+  std::vector<std::byte> row;
+  for (int i = 0; i < 4'000; ++i)
+    machine::append_item(machine::EntryItem{bytes_in("8 bytes x")}, row);
+  for (int i = 0; i < 20; ++i)
+    ASSERT_EQ(cluster.told(2, {.kind = machine::Kind::kAppendBatch, .value = row}).answer.count,
+              4'000U);
+  machine::SnapshotWriter writer(const_cast<machine::State&>(cluster.any(2).machine().state()));
+  machine::SnapshotReader reader;
+  for (std::vector<std::byte> piece(1 << 16); !writer.is_done();)
+    ASSERT_TRUE(reader.feed(std::span(piece).first(writer.write_some(piece))));
+  const auto state = reader.finish();
+  ASSERT_NE(state, nullptr);
+  EXPECT_EQ(state->log.first().value, 1U);
+  EXPECT_EQ(state->log.last().value, 80'000U);
+}
+
 TEST(ByzantineReplica, ADeadLeaderCostsLessThanTwoTimeoutsAndOnlyOnce) {
   ReplicaCluster cluster(Mode{});
   put_many(cluster, 2, 0, 1);

@@ -39,7 +39,8 @@ class OrderedLog : public testing::Test {
     Entries read;
     for (;; position = read.rbegin()->first + 1) {
       const Told said = cluster_.told(node, machine::read_log(position));
-      EXPECT_TRUE(is_ok(said)) << "at " << position << ": " << static_cast<int>(said.outcome) << ", " << static_cast<int>(said.answer.status);
+      EXPECT_TRUE(is_ok(said)) << "at " << position << ": " << static_cast<int>(said.outcome)
+                               << ", " << static_cast<int>(said.answer.status);
       if (said.answer.count == 0) return read;
       read.merge(entries_in(said));
     }

@@ -224,6 +224,7 @@ FUNCTIONS: Functions = {
     "dist_registry_lease_hold": (c_int, c_void_p, c_uint64, c_uint32, POINTER(c_uint64)),
     "dist_registry_poll_writes": (c_int, c_void_p, c_uint32, POINTER(RegistryWrite),
                                   POINTER(c_uint32)),
+    "dist_registry_last_stored": (c_int, c_void_p, c_uint32, POINTER(c_uint64)),
     "dist_registry_propose_async": (c_int, c_void_p, *_KEY, c_uint32, c_uint64),
     "dist_registry_put_async": (c_int, c_void_p, *_KEY, *_KEY, c_uint64, c_uint32, c_uint64),
     "load_balancer_init": (c_int,),

@@ -28,7 +28,7 @@ from ringroad.waiting import SLICE, Renewed
 
 LINEARIZABLE, LEASE, STALE = 0, 1, 2  # dist_registry_consistency_t
 _NOT_FOUND, _COMPARE_FAILED, _LEASE_UNKNOWN = 1, 2, 4
-_TOO_LARGE, _NO_ROOM = 8, 9
+_SESSION_UNKNOWN, _TOO_LARGE, _NO_ROOM = 5, 8, 9
 # No leader, no quorum, log full, disconnected, busy, transferring, draining: a watch outlives them.
 _PASSING = (-1, -2, -3, REGISTRY_TIMED_OUT, -7, -11, -12, -13)
 _IF_REVISION, _IF_VALUE, _IF_ABSENT = 1, 2, 4
@@ -60,10 +60,12 @@ class Event(typing.NamedTuple):
 
 
 class Write:
-    """A write that put_nowait() or propose_nowait() has started."""
+    """A write that put_nowait() or propose_nowait() has started. A registry's writes have
+    ascending `number`s, from 1 on."""
 
-    def __init__(self, collect: typing.Callable[[float], None]) -> None:
-        self._collect = collect
+    def __init__(self, registry: Registry, number: int) -> None:
+        self.number = number
+        self._registry, self._collect = registry, registry._collect
         self._outcome: int | RegistryError | None = None
 
     def done(self) -> bool:
@@ -77,6 +79,8 @@ class Write:
         while self._outcome is None:
             self._collect(SLICE)
         if isinstance(self._outcome, RegistryError):
+            if self.number in self._registry._failed:
+                self._registry._failure = None
             raise self._outcome
         return self._outcome
 
@@ -213,6 +217,9 @@ class Registry(Renewed):
         self._is_closed = False
         self._writes: dict[int, Write] = {}  # in flight, by token
         self._last_token = 0
+        # The writes that failed with a timeout, and its error until the program has seen it.
+        self._failed = range(0)
+        self._failure: RegistryError | None = None
         self._reports, self._report_count = (RegistryWrite * _WRITES_MAX)(), ctypes.c_uint32()
         self._handle = self._first_handle()
 
@@ -305,8 +312,8 @@ class Registry(Renewed):
     def put(self, key: Text, value: Text, *, lease: Lease | None = None, timeout: float = 5) -> int:
         """Returns the registry's revision after the write."""
         result = RegistryResult()
-        self._call("dist_registry_put", *_sized(key), *_sized(value), lease.number if lease else 0,
-                   _ms(timeout), result)
+        self._write("dist_registry_put", *_sized(key), *_sized(value), lease.number if lease else 0,
+                    _ms(timeout), result)
         return result.revision
 
     @_in_turn
@@ -320,8 +327,8 @@ class Registry(Renewed):
     @_in_turn
     def delete(self, key: Text, *, timeout: float = 5) -> bool:
         """Returns whether there was such a key."""
-        return not self._call("dist_registry_delete", *_sized(key), _ms(timeout), None,
-                              accepted=(_NOT_FOUND,))
+        return not self._write("dist_registry_delete", *_sized(key), _ms(timeout), None,
+                               accepted=(_NOT_FOUND,))
 
     @_in_turn
     def swap(self, key: Text, value: Text | None, *, expected: Text | None = None,
@@ -333,7 +340,7 @@ class Registry(Renewed):
         """
         condition = (_IF_REVISION if revision is not None else
                      _IF_VALUE if expected is not None else _IF_ABSENT)
-        return not self._call(
+        return not self._write(
             "dist_registry_compare_and_swap", *_sized(key),
             RegistryCompare(condition, number_of(revision or 0, "a revision"), *_sized(expected)),
             *_sized(value), lease.number if lease else 0, _ms(timeout), None,
@@ -433,7 +440,8 @@ class Registry(Renewed):
         """Starts a put. Blocks only while 1,024 writes are in flight.
 
         Writes take effect in the order in which they were started. When one times out, the later
-        ones in flight fail too. They gather in batches, which leave during later calls on this
+        ones in flight fail too. Unless a result() has raised that error, the next write raises it
+        and does not start. Writes gather in batches, which leave during later calls on this
         registry, so take the last result before you wait for anything else."""
         return self._start("dist_registry_put_async", *_sized(key), *_sized(value),
                            lease.number if lease else 0, _ms(timeout))
@@ -442,19 +450,46 @@ class Registry(Renewed):
         """Starts an append(), as put_nowait() starts a put()."""
         return self._start("dist_registry_propose_async", *_sized(data), _ms(timeout))
 
+    @_in_turn
+    def last_stored(self, *, timeout: float = 5) -> int:
+        """Waits until no started write can take effect any more. Returns the number of the last
+        one that was stored, or 0. After a timeout, continue with the next one."""
+        token = ctypes.c_uint64()
+        self._call("dist_registry_last_stored", _ms(timeout), token, accepted=(_NOT_FOUND,))
+        self._take_reports(0)
+        self._failure = None
+        return token.value
+
     def _start(self, name: str, *arguments: object) -> Write:
-        write = Write(self._collect)
         while True:
             with self.lock:
+                self._raise_failure()
                 if len(self._writes) < _WRITES_MAX:
                     self._last_token += 1
-                    self._call(name, *arguments, self._last_token)
-                    self._writes[self._last_token] = write
+                    write = Write(self, self._last_token)
+                    self._call(name, *arguments, write.number)
+                    self._writes[write.number] = write
                     return write
             self._collect(SLICE)
 
+    def _raise_failure(self) -> None:
+        """So that nothing is stored behind a hole of which the program does not know."""
+        if failure := self._failure:
+            self._failure = None
+            raise failure
+
+    def _write(self, name: str, *arguments: object, accepted: tuple[int, ...] = ()) -> int:
+        """As _call(), for a blocking write."""
+        if self._writes:
+            self._take_reports(0)
+        self._raise_failure()
+        return self._call(name, *arguments, accepted=accepted)
+
     @_in_turn
     def _collect(self, wait: float) -> None:
+        self._take_reports(wait)
+
+    def _take_reports(self, wait: float) -> None:
         if not self._report_count:  # else an exception such as KeyboardInterrupt has left some
             self._report_count.value = _WRITES_MAX
             self._call("dist_registry_poll_writes", _ms(wait), self._reports, self._report_count)
@@ -463,6 +498,10 @@ class Registry(Renewed):
                 explains = self._pointer if report.error == _NO_ROOM else ctypes.c_void_p()
                 write._outcome = (self._error(report.error, explains) if report.error
                                   else report.position or report.revision)
+                is_lost = report.error < 0 or report.error == _SESSION_UNKNOWN
+                if is_lost and write.number not in self._failed:
+                    self._failed = range(write.number, self._last_token + 1)
+                    self._failure = self._error(report.error, explains)
                 del self._writes[report.token]
         self._report_count.value = 0
 
@@ -474,7 +513,7 @@ class Registry(Renewed):
 
         By default, the log keeps the latest 2 GiB of all programs together."""
         position = ctypes.c_uint64()
-        self._call("dist_registry_append", *_sized(data), _ms(timeout), position)
+        self._write("dist_registry_append", *_sized(data), _ms(timeout), position)
         return position.value
 
     @_in_turn

@@ -36,6 +36,7 @@ JetStream::JetStream(agent::Line& line, Outlet& outlet, std::string name)
       post_bytes_(kPostsBytesMax),
       requests_(kRequestsMax),
       last_job_(agent::kJobIdsFirst + line.draw() % agent::kJobIdsDrawn) {
+  author_->is_shared = true;
   author_->on_written = std::bind_front(&JetStream::on_written, this);
   route_lease_.start(name_);
   read_at({});
