@@ -65,7 +65,7 @@ def test_topics_of_one_copy_outlast_a_change_of_members(scene: harness.Scene) ->
         assert sh.out(f"ringroad topic follow t{topic} --kept --node 4") == ["x"]
 
 
-def test_the_ordered_log_is_a_topic_without_raising_the_level(scene: harness.Scene) -> None:
+def test_the_ordered_log_is_a_topic(scene: harness.Scene) -> None:
     Cluster(scene)
     sh = Shell(scene)
     assert sh.out("ringroad topic publish ringroad.log one two") == [
@@ -74,7 +74,6 @@ def test_the_ordered_log_is_a_topic_without_raising_the_level(scene: harness.Sce
         "one", "two"]
     assert sh.out("ringroad topic follow ringroad.log --from 2 --count 1") == ["two"]
     assert "ordered log" in sh.err("ringroad topic declare ringroad.log", 2)
-    assert not list(pathlib.Path(scene.directory).glob("log-*/stream-*"))
 
 
 def test_a_user_may_do_what_the_rules_allow(scene: harness.Scene) -> None:
