@@ -45,7 +45,7 @@ with ringroad.Registry(1) as registry:
     assert error_of(hopeless)
 """
 OUTAGE = """
-import os, sys, time, ringroad
+import os, sys, ringroad
 with ringroad.Registry(1) as registry:
     registry.put("key", "opens the session", timeout=60)
     print("written", flush=True)
@@ -55,7 +55,6 @@ with ringroad.Registry(1) as registry:
         try:
             started = registry.propose_nowait(b"%d" % number, timeout=0.5).number
             number += 1
-            time.sleep(0.0002)
         except ringroad.RegistryError:
             failures += 1
             print("failed", flush=True)

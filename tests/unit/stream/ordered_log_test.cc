@@ -107,14 +107,21 @@ class OrderedLogOfLargeMessages : public OrderedLog {
   }
 };
 
-TEST_F(OrderedLogOfLargeMessages, TheLargestPayloadIsReadFromItsFile) {
+TEST_F(OrderedLogOfLargeMessages, ALargePayloadIsReadFromItsFile) {
   await_level(machine::kLevelKnown);
-  append_one(machine::kPayloadBytesMax - 1);
+  append_one(200'000);  // these replicas have segments of 256 KiB
   for (int i = 0; i < 250; ++i) append_one(2'000);
   cluster_.kill(1);
   cluster_.start(1);
   EXPECT_EQ(read_from(1, 1), all_);
   EXPECT_EQ(cluster_.any(1).counts().streams.entries_fetched, 0U);
+}
+
+TEST(OrderedLogFile, HoldsTheLargestPayloadBehindItsHead) {
+  const std::vector<std::byte> entry(machine::kEntryBytesMin + machine::kPayloadBytesMax);
+  std::vector<std::byte> file;
+  stream::append_entry(machine::StreamId{1}, 1, entry, file);
+  EXPECT_TRUE(stream::begins_with_entry(machine::StreamId{1}, 1, file));
 }
 
 TEST_F(OrderedLog, AMemberThatIsCutOffGivesItsEntriesButDoesNotSayThatThereAreNoMore) {
