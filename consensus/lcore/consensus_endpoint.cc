@@ -42,14 +42,16 @@ bool is_served_without_log(std::span<const std::byte> request, bool is_forwardin
 
 ConsensusEndpoint::ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound,
                                      const Loop& io_loop, Loop& loop, ProgramTable& programs,
-                                     const std::atomic<bool>* is_forwarding)
+                                     const std::atomic<bool>* is_forwarding,
+                                     raft::durable::LogChannel* log)
     : node_(node),
       inbound_(inbound),
       outbound_(outbound),
       io_loop_(io_loop),
       loop_(loop),
       programs_(programs),
-      is_forwarding_(is_forwarding) {
+      is_forwarding_(is_forwarding),
+      log_(log) {
   node_.attach_consensus(*this, *this);
 }
 
@@ -78,10 +80,7 @@ DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMe
     return DeliverResult::kNoReceiver;
   }
   const std::uint32_t bytes = record_bytes(message.length);
-  if (requests_ != nullptr && requests_->length + bytes > inbound_.bytes_each()) {
-    inbound_.give_full(std::exchange(requests_, nullptr));
-    has_news_ = true;
-  }
+  if (requests_ != nullptr && requests_->length + bytes > inbound_.bytes_each()) pass_requests();
   if (requests_ == nullptr) {
     requests_ = take_warm(inbound_);
     if (requests_ == nullptr) return DeliverResult::kBusy;
@@ -158,9 +157,26 @@ void ConsensusEndpoint::publish_links(Nanos now) {
   }
 }
 
+// Before the links send, so that what consensus answers leaves in the same pass.
+bool ConsensusEndpoint::stand_in() {
+  if (passed_bytes_ == 0 || passed_bytes_ > kLittleBytesMax || log_ == nullptr ||
+      !io_loop_.may_stand_in()) {
+    return false;
+  }
+  pass_requests();
+  passed_bytes_ = 0;
+  has_news_ = false;
+  log_->delay_writer();
+  loop_.hand_over(Loop::Amount::kLittle);
+  delays_writer_ = outbound_.has_full();
+  if (!delays_writer_) log_->resume_writer();
+  return true;
+}
+
 std::uint32_t ConsensusEndpoint::poll(Nanos now, Sender& sender) {
+  if (std::exchange(delays_writer_, false)) log_->resume_writer();
   if (now >= publish_links_at_ || node_.changes() != node_changes_) publish_links(now);
-  std::uint32_t work = 0;
+  std::uint32_t work = stand_in() ? 1 : 0;  // so another pass follows
   for (const NodeId peer : raft::NodeSet{has_bulk_}) work += send_bulk(peer, now, sender);
   std::size_t kept = 0;
   for (std::size_t i = 0; i < waiting_count_; ++i) {
@@ -259,16 +275,16 @@ void ConsensusEndpoint::give_back(LcoreBuffer* buffer) { outbound_.give_empty(bu
 
 // ---- sleep ----
 
+void ConsensusEndpoint::pass_requests() {
+  if (requests_ == nullptr) return;
+  inbound_.give_full(std::exchange(requests_, nullptr));
+  has_news_ = true;
+}
+
 void ConsensusEndpoint::publish() {
-  if (requests_ != nullptr) {
-    inbound_.give_full(std::exchange(requests_, nullptr));
-    has_news_ = true;
-  }
-  if (!has_news_) return;
-  has_news_ = false;
-  const bool is_little =
-      std::exchange(passed_bytes_, 0) <= kLittleBytesMax && io_loop_.may_stand_in();
-  loop_.hand_over(is_little ? Loop::Amount::kLittle : Loop::Amount::kMuch);
+  pass_requests();
+  if (!std::exchange(has_news_, false)) return;
+  std::exchange(passed_bytes_, 0) > 0 ? loop_.hand_over(Loop::Amount::kMuch) : loop_.wake();
 }
 
 bool ConsensusEndpoint::arm() { return !outbound_.has_full(); }

@@ -18,6 +18,7 @@
 #include "consensus/lcore/bulk_queue.h"
 #include "consensus/lcore/lcore_buffer.h"
 #include "consensus/lcore/program_table.h"
+#include "consensus/log/log_channel.h"
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/base/sequence_lock.h"
 #include "dataplane/core/endpoint.h"
@@ -35,9 +36,11 @@ struct alignas(8) LinkLimit {
 class ConsensusEndpoint final : public Endpoint, public LocalService {
  public:
   // All outlive it. It fills `inbound` and empties `outbound`. `is_forwarding` is null on a node
-  // with a log. On others, requests have no receiver while it is false.
+  // with a log. On others, requests have no receiver while it is false. `log` is null
+  // there.
   ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound, const Loop& io_loop,
-                    Loop& loop, ProgramTable& programs, const std::atomic<bool>* is_forwarding);
+                    Loop& loop, ProgramTable& programs, const std::atomic<bool>* is_forwarding,
+                    raft::durable::LogChannel* log);
 
   DeliverResult on_message(const InboundMessage& message) override;
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
@@ -92,6 +95,8 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
     return toward_[buffer.node.value - 1U][buffer.is_small ? 1 : 0];
   }
   void publish_links(Nanos now);
+  void pass_requests();
+  bool stand_in();
   std::uint32_t send_bulk(NodeId peer, Nanos now, Sender& sender);
   void send(LcoreBuffer* buffer, Sender& sender);
   bool answer(LcoreBuffer* buffer);
@@ -107,6 +112,8 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
   Loop& loop_;  // the consensus lcore's
   ProgramTable& programs_;
   const std::atomic<bool>* const is_forwarding_;
+  raft::durable::LogChannel* const log_;
+  bool delays_writer_ = false;                           // until the next pass
   bool has_news_ = false;                                // wake the loop after this pass
   std::size_t passed_bytes_ = 0;                         // in this pass
   LcoreBuffer* requests_ = nullptr;                      // of this pass

@@ -141,7 +141,7 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
   made->channel_.set_owner(&made->log_done_);
   made->start(*recovered, writer, prng.fork(), now);
   made->share_buffers();
-  made->attach_endpoints(lanes, nullptr);
+  made->attach_endpoints(lanes, nullptr, &made->channel_);
   return made;
 }
 

@@ -41,7 +41,7 @@ absl::StatusOr<std::unique_ptr<ForwardingLcore>> ForwardingLcore::create(
     Lanes& lanes, Loop& loop, std::size_t unsent_bytes_max) {
   std::unique_ptr<ForwardingLcore> made(new ForwardingLcore(lanes.first(), loop, unsent_bytes_max));
   if (auto status = made->add_lanes(lanes); !status.ok()) return status;
-  made->attach_endpoints(lanes, &made->is_forwarding_);
+  made->attach_endpoints(lanes, &made->is_forwarding_, nullptr);
   return made;
 }
 

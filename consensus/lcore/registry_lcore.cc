@@ -47,12 +47,13 @@ absl::Status RegistryLcore::add_lanes(Lanes& lanes) {
   return absl::OkStatus();
 }
 
-void RegistryLcore::attach_endpoints(Lanes& lanes, const std::atomic<bool>* is_forwarding) {
+void RegistryLcore::attach_endpoints(Lanes& lanes, const std::atomic<bool>* is_forwarding,
+                                     raft::durable::LogChannel* log) {
   for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
     IoLcore& io = io_[lane];
     io.endpoint =
         std::make_unique<ConsensusEndpoint>(lanes.lane(lane).node(), *io.inbound, *io.outbound,
-                                            *io.loop, loop_, attached_, is_forwarding);
+                                            *io.loop, loop_, attached_, is_forwarding, log);
   }
   endpoint_ = io_.front().endpoint.get();
 }

@@ -60,7 +60,8 @@ class RegistryLcore : public Pollable {
 
   absl::Status add_lanes(Lanes& lanes);
   // From here on the io lcores use this object. See ConsensusEndpoint for `is_forwarding`.
-  void attach_endpoints(Lanes& lanes, const std::atomic<bool>* is_forwarding);
+  void attach_endpoints(Lanes& lanes, const std::atomic<bool>* is_forwarding,
+                        raft::durable::LogChannel* log);
 
   // The three steps of a pass. deliver() calls the on_ methods. `has_worked` wakes the io lcores.
   std::size_t take_buffers();

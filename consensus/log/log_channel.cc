@@ -28,6 +28,15 @@ LogJob* LogChannel::claim() {
 
 void LogChannel::submit() {
   submitted_.store(claimed_, std::memory_order_seq_cst);
+  if (!is_writer_delayed_.load(std::memory_order_seq_cst)) wake_writer();
+}
+
+void LogChannel::resume_writer() {
+  is_writer_delayed_.store(false, std::memory_order_seq_cst);
+  if (has_jobs()) wake_writer();
+}
+
+void LogChannel::wake_writer() {
   Waker* waker = waker_.load(std::memory_order_acquire);
   if (waker != nullptr) waker->wake();
 }

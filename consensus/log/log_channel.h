@@ -96,6 +96,11 @@ class LogChannel {
   // Why nothing is written any more; of a channel from which such a job was polled.
   const std::string& why() const { return why_; }
 
+  // From any thread. In between, submit() wakes nobody: a writer that shares the caller's CPU would
+  // flush before the caller has sent the entries to the other members.
+  void delay_writer() { is_writer_delayed_.store(true, std::memory_order_seq_cst); }
+  void resume_writer();
+
   // Is woken when jobs are done; null: nobody. Call it before a writer serves the channel.
   void set_owner(Waker* owner) { owner_ = owner; }
   // Whether poll() has something.
@@ -111,12 +116,14 @@ class LogChannel {
  private:
   friend class LogService;
 
+  void wake_writer();
+
   std::vector<LogJob> slots_;
   std::uint64_t claimed_ = 0;  // the lcore's
   std::uint64_t polled_ = 0;   // the lcore's
   alignas(64) std::atomic<std::uint64_t> submitted_{0};
   alignas(64) std::atomic<std::uint64_t> completed_{0};
-  std::atomic<bool> wants_room_{false};
+  std::atomic<bool> wants_room_{false}, is_writer_delayed_{false};
   std::atomic<LostFiles> lost_files_{LostFiles::kNone};
   std::string why_;  // the writer's, until the failure is completed; constant then
   std::atomic<Waker*> waker_{nullptr};

@@ -93,7 +93,9 @@ void WriterThread::detach(LogChannel& channel) {
 // Either the sleeping thread sees the new job, or the other thread sees that it sleeps.
 void WriterThread::wake() {
   if (!is_asleep_.load(std::memory_order_seq_cst)) return;
-  const std::lock_guard lock(sleep_mutex_);
+  // With the mutex held, the writer would preempt this thread only to wait for it.
+  sleep_mutex_.lock();
+  sleep_mutex_.unlock();
   bell_.notify_one();
 }
 
