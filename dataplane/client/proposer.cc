@@ -2,9 +2,14 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <span>
 
 namespace ringroad::client {
+
+namespace {
+constexpr std::size_t kRoundMax = DIST_REGISTRY_WRITES_MAX;
+}  // namespace
 
 dist_net_error_t Proposer::open() {
   const std::scoped_lock lock{mutex_};
@@ -19,16 +24,24 @@ dist_registry_error_t Proposer::propose(const void* data, std::size_t size,
                                         std::uint32_t timeout_ms) {
   Proposal own{data, size, timeout_ms};
   std::vector<Proposal*> round;
+  round.reserve(kRoundMax);  // so nothing fails while this thread has the turn
   std::unique_lock lock{mutex_};
-  waiting_.push_back(&own);
-  round_ended_.wait(lock, [&] { return own.has_ended || !is_sending_; });
-  if (own.has_ended) return own.error;
+  if (is_sending_) {
+    waiting_.push_back(&own);
+    lock.unlock();
+    if (!own.turn.try_acquire_for(std::chrono::milliseconds(timeout_ms))) {
+      lock.lock();
+      if (std::erase(waiting_, &own) == 1) return DIST_REGISTRY_TIMED_OUT;
+      lock.unlock();
+      own.turn.acquire();
+    }
+    if (own.has_ended) return own.error;
+    lock.lock();
+  }
   // A timeout fails all later writes of a round, so those of one round have the same.
-  std::erase(waiting_, &own);
-  round.reserve(waiting_.size() + 1);
   round.push_back(&own);
   std::erase_if(waiting_, [&](Proposal* other) {
-    const bool joins = other->timeout_ms == timeout_ms && round.size() < DIST_REGISTRY_WRITES_MAX;
+    const bool joins = other->timeout_ms == timeout_ms && round.size() < kRoundMax;
     if (joins) round.push_back(other);
     return joins;
   });
@@ -36,9 +49,15 @@ dist_registry_error_t Proposer::propose(const void* data, std::size_t size,
   lock.unlock();
   send(round);
   lock.lock();
-  is_sending_ = false;
-  for (Proposal* const proposal : round) proposal->has_ended = true;
-  round_ended_.notify_all();
+  Proposal* const next = waiting_.empty() ? nullptr : waiting_.front();
+  if (next != nullptr) waiting_.erase(waiting_.begin());
+  is_sending_ = next != nullptr;
+  lock.unlock();
+  if (next != nullptr) next->turn.release();
+  for (Proposal* const other : std::span(round).subspan(1)) {
+    other->has_ended = true;
+    other->turn.release();
+  }
   return own.error;
 }
 

@@ -2,10 +2,10 @@
 // of them sends all, and wakes the others. Any thread may call it.
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <semaphore>
 #include <vector>
 
 #include "dataplane/client/dist_registry.h"
@@ -28,12 +28,12 @@ class Proposer {
     std::uint32_t timeout_ms = 0;
     dist_registry_error_t error = DIST_REGISTRY_OK;
     bool has_ended = false;
+    std::binary_semaphore turn{0};  // it has ended, or its thread sends the next round
   };
 
   void send(const std::vector<Proposal*>& round);
 
   std::mutex mutex_;
-  std::condition_variable round_ended_;
   std::vector<Proposal*> waiting_;
   bool is_sending_ = false;
   std::unique_ptr<dist_registry_t, decltype(&dist_registry_close)> registry_{nullptr,
