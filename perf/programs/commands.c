@@ -22,11 +22,11 @@ static struct Counter {
 static uint64_t submitted, acknowledged, done, checked;
 
 static void map_counters(void) {
-  if (options.counters == NULL) die("--counters", "is required");
+  if (options.counters == nullptr) die("--counters", "is required");
   const size_t size = kMembers * sizeof *counters;
   const int file = open(options.counters, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (file < 0 || ftruncate(file, (off_t)size) != 0) die(options.counters, strerror(errno));
-  counters = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+  counters = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   if (counters == MAP_FAILED) die(options.counters, strerror(errno));
   close(file);
 }

@@ -32,7 +32,7 @@ void read_commands(void) {
   static dist_registry_entry_t entries[kPerCallMax];
   static uint64_t position = 1;
   uint32_t count = kPerCallMax;
-  must(dist_registry_read_log(registry, position, kTimeoutMs, entries, &count, NULL));
+  must(dist_registry_read_log(registry, position, kTimeoutMs, entries, &count, nullptr));
   for (uint32_t i = 0; i < count; ++i) on_command(entries[i].data, entries[i].size);
   position += count;
 }

@@ -14,7 +14,7 @@ static void must(dist_agent_error_t error) {
 
 static void open_topic(const struct Options* options) {
   const dist_net_options_t where = {.config_file = options->address};
-  must(dist_agent_open(NULL, &where, 0, kTimeoutMs, &agent));
+  must(dist_agent_open(nullptr, &where, 0, kTimeoutMs, &agent));
   must(dist_agent_declare(agent, DIST_AGENT_TOPIC, kTopic, &(dist_agent_keep_t){}, kTimeoutMs));
 }
 

@@ -22,15 +22,15 @@ void die(const char* what, const char* why) {
 
 struct Options read_options(int argc, char** argv) {
   static const struct option kKnown[] = {
-      {"address", 1, NULL, 'a'},     {"peer", 1, NULL, 'n'},     {"size", 1, NULL, 'b'},
-      {"size-max", 1, NULL, 'm'},    {"seconds", 1, NULL, 's'},  {"warmup", 1, NULL, 'u'},
-      {"rate", 1, NULL, 'r'},        {"window", 1, NULL, 'w'},   {"poll", 0, NULL, 'p'},
-      {"pid", 1, NULL, 'i'},         {"pair", 1, NULL, 't'},     {"batch", 1, NULL, 'c'},
-      {"first-trips", 1, NULL, 'f'}, {"counters", 1, NULL, 'o'}, {0}};
+      {"address", 1, nullptr, 'a'},     {"peer", 1, nullptr, 'n'},     {"size", 1, nullptr, 'b'},
+      {"size-max", 1, nullptr, 'm'},    {"seconds", 1, nullptr, 's'},  {"warmup", 1, nullptr, 'u'},
+      {"rate", 1, nullptr, 'r'},        {"window", 1, nullptr, 'w'},   {"poll", 0, nullptr, 'p'},
+      {"pid", 1, nullptr, 'i'},         {"pair", 1, nullptr, 't'},     {"batch", 1, nullptr, 'c'},
+      {"first-trips", 1, nullptr, 'f'}, {"counters", 1, nullptr, 'o'}, {0}};
   struct Options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
   bool is_wrong = false;
-  for (int key; (key = getopt_long(argc, argv, "", kKnown, NULL)) != -1;) {
-    const double number = optarg == NULL ? 0 : strtod(optarg, NULL);
+  for (int key; (key = getopt_long(argc, argv, "", kKnown, nullptr)) != -1;) {
+    const double number = optarg == nullptr ? 0 : strtod(optarg, nullptr);
     if (key == 'a') options.address = optarg;
     if (key == 'o') options.counters = optarg;
     if (key == 'n') options.peer = (uint32_t)number;
@@ -48,7 +48,7 @@ struct Options read_options(int argc, char** argv) {
     if (key == 'i' && !is_wrong) options.pids[options.pid_count++] = (int)number;
   }
   if (options.size_max < options.size) options.size_max = options.size;
-  if (is_wrong || optind + 1 != argc || options.address == NULL || options.size == 0 ||
+  if (is_wrong || optind + 1 != argc || options.address == nullptr || options.size == 0 ||
       options.size % 32 != 0 || options.size_max % 32 != 0 || options.size_max > 16384 ||
       (options.batch_bytes != 0 && options.batch_bytes < options.size_max)) {
     die("usage",
@@ -80,13 +80,13 @@ static void add_ticks(int pid, struct Ticks* ticks) {
   char text[1024];
   snprintf(text, sizeof text, "/proc/%d/stat", pid);
   FILE* file = fopen(text, "re");
-  if (file == NULL || fgets(text, sizeof text, file) == NULL) die("--pid", "no such process");
+  if (file == nullptr || fgets(text, sizeof text, file) == nullptr) die("--pid", "no such process");
   fclose(file);
   char* at = strrchr(text, ')');
-  for (int field = 2; field < 14 && at != NULL; ++field) at = strchr(at + 1, ' ');
-  if (at == NULL) die("/proc", "has an unknown format");
+  for (int field = 2; field < 14 && at != nullptr; ++field) at = strchr(at + 1, ' ');
+  if (at == nullptr) die("/proc", "has an unknown format");
   ticks->user += strtod(at, &at);
-  ticks->kernel += strtod(at, NULL);
+  ticks->kernel += strtod(at, nullptr);
 }
 
 static struct CpuTimes read_cpu_times(const struct Options* options) {
@@ -114,7 +114,7 @@ int open_tcp(const struct Options* options, bool listens) {
       inet_pton(AF_INET, host, &at.sin_addr) != 1) {
     die(options->address, "is not HOST:PORT");
   }
-  at.sin_port = htons((uint16_t)strtoul(port, NULL, 10));
+  at.sin_port = htons((uint16_t)strtoul(port, nullptr, 10));
   const int on = 1;
   int stream = socket(AF_INET, SOCK_STREAM, 0);
   if (stream < 0) die("socket", strerror(errno));
@@ -125,7 +125,7 @@ int open_tcp(const struct Options* options, bool listens) {
       die(options->address, strerror(errno));
     }
     fputs("ready\n", stderr);
-    stream = accept(stream, NULL, NULL);
+    stream = accept(stream, nullptr, nullptr);
   }
   if (stream < 0 || (!listens && connect(stream, (struct sockaddr*)&at, sizeof at) != 0)) {
     die(options->address, strerror(errno));
@@ -136,10 +136,11 @@ int open_tcp(const struct Options* options, bool listens) {
 /* Each word depends on the message's number and on its position. */
 typedef uint64_t words __attribute__((vector_size(16), aligned(1), may_alias));
 static const uint64_t kStep = 0x9e3779b97f4a7c15;
+enum { kWordsBytes = 16 };
 
 void write_message(void* message, size_t size, uint64_t number) {
   words next = {number, ~number * kStep};
-  for (words *at = message, *end = at + size / sizeof next; at != end; at += 2, next += kStep) {
+  for (words *at = message, *end = at + size / kWordsBytes; at != end; at += 2, next += kStep) {
     at[0] = next;
     at[1] = ~next;
   }
@@ -147,7 +148,7 @@ void write_message(void* message, size_t size, uint64_t number) {
 
 void check_message(const void* message, size_t size, uint64_t number) {
   words next = {number, ~number * kStep}, wrong = {0, 0};
-  for (const words *at = message, *end = at + size / sizeof next; at != end;
+  for (const words *at = message, *end = at + size / kWordsBytes; at != end;
        at += 2, next += kStep) {
     wrong |= (at[0] ^ next) | (at[1] ^ ~next);
   }

@@ -28,8 +28,9 @@ static int check(int is_true, const char* what) {
 static void read_back(dist_registry_t* registry) {
   dist_registry_entry_t entries[4];
   uint32_t count = 4;
-  check(dist_registry_read_log(registry, 1, TIMEOUT_MS, entries, &count, NULL) == DIST_REGISTRY_OK,
-        "the log is read");
+  check(
+      dist_registry_read_log(registry, 1, TIMEOUT_MS, entries, &count, nullptr) == DIST_REGISTRY_OK,
+      "the log is read");
   if (!check(count == 2, "it holds two entries")) return;
   check(entries[0].position == 1 && entries[0].size == 3 && !memcmp(entries[0].data, "one", 3),
         "the first is \"one\"");
@@ -39,7 +40,7 @@ static void read_back(dist_registry_t* registry) {
 
 static void fill(void) {
   char* large = calloc(1, LARGE_BYTES);
-  if (!check(large != NULL, "there is memory")) return;
+  if (!check(large != nullptr, "there is memory")) return;
   for (int i = 0; i < LARGE_COUNT; ++i) {
     if (!check(dist_net_propose(large, LARGE_BYTES, TIMEOUT_MS) == DIST_NET_SUCCESS,
                "a large payload is agreed on")) {
@@ -58,7 +59,7 @@ static void read_what_is_gone(dist_registry_t* registry) {
         "who asks for what is gone is told so");
   check(gone > kPipelined, "and up to where");
   count = 1;
-  check(dist_registry_read_log(registry, gone + 1, TIMEOUT_MS, &entry, &count, NULL) ==
+  check(dist_registry_read_log(registry, gone + 1, TIMEOUT_MS, &entry, &count, nullptr) ==
                 DIST_REGISTRY_OK &&
             count == 1 && entry.position == gone + 1 && entry.size == LARGE_BYTES,
         "what follows is there");
@@ -69,7 +70,7 @@ static void* propose_some(void* thread) {
     const uint32_t entry[2] = {*(uint32_t*)thread, i};
     if (dist_net_propose(entry, sizeof entry, TIMEOUT_MS) != DIST_NET_SUCCESS) abort();
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Waits only by the handle's descriptor. `next` has the number that each writer's next entry has.
@@ -89,7 +90,7 @@ static void read_by_event_loop(dist_registry_t* registry, uint64_t* position, ui
     }
     dist_registry_entry_t read[100];
     count = 100;
-    if (!check(dist_registry_read_log(registry, *position, 0, read, &count, NULL) == 0,
+    if (!check(dist_registry_read_log(registry, *position, 0, read, &count, nullptr) == 0,
                "an event loop reads the log")) {
       return;
     }
@@ -110,10 +111,10 @@ static void write_from_threads_and_in_batches(dist_registry_t* registry) {
   pthread_t threads[kThreads];
   for (uint32_t i = 0; i < kThreads; ++i) {
     numbers[i] = i;
-    pthread_create(&threads[i], NULL, propose_some, &numbers[i]);
+    pthread_create(&threads[i], nullptr, propose_some, &numbers[i]);
   }
   read_by_event_loop(registry, &position, kThreads * kEach, next);
-  for (uint32_t i = 0; i < kThreads; ++i) pthread_join(threads[i], NULL);
+  for (uint32_t i = 0; i < kThreads; ++i) pthread_join(threads[i], nullptr);
 
   dist_registry_set_window(registry, kPipelined, SIZE_MAX);
   for (uint32_t i = 0; i <= kPipelined; ++i) {
@@ -131,14 +132,15 @@ static void write_from_threads_and_in_batches(dist_registry_t* registry) {
 }
 
 int main(int argc, char** argv) {
-  dist_registry_t* registry = NULL;
+  dist_registry_t* registry = nullptr;
   if (argc != 3) return 2;
-  check(dist_net_init((raft_node_id_t)atoi(argv[1]), argv[2], NULL, NULL) == DIST_NET_SUCCESS &&
-            dist_net_start(NULL, 0) == DIST_NET_SUCCESS,
+  check(dist_net_init((raft_node_id_t)strtoul(argv[1], nullptr, 10), argv[2], nullptr, nullptr) ==
+                DIST_NET_SUCCESS &&
+            dist_net_start(nullptr, 0) == DIST_NET_SUCCESS,
         "the node is there");
   check(dist_net_propose("one", 3, TIMEOUT_MS) == DIST_NET_SUCCESS, "\"one\" is agreed on");
   check(dist_net_propose("two", 3, TIMEOUT_MS) == DIST_NET_SUCCESS, "\"two\" is agreed on");
-  if (check(dist_registry_open(NULL, &registry) == DIST_NET_SUCCESS, "the registry opens")) {
+  if (check(dist_registry_open(nullptr, &registry) == DIST_NET_SUCCESS, "the registry opens")) {
     read_back(registry);
     write_from_threads_and_in_batches(registry);
     fill();

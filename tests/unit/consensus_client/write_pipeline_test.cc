@@ -54,7 +54,7 @@ class PipelinedWriter : public ClientFixture {
     for (auto more = prng.below(4); more > 0 && !on_the_way_.empty() && !is_cut_off; --more) {
       const auto at =
           on_the_way_.begin() + (prng.below(8) == 0 ? prng.below(on_the_way_.size()) : 0);
-      const Sent sent = *at;
+      const Sent sent = std::move(*at);
       const auto fate = prng.below(40);
       if (fate > 4 || fate == 0) answer(sent);
       if (fate == 4 || fate == 3) (void)execute(sent);
