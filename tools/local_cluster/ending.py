@@ -130,7 +130,7 @@ def remove(deployment: Deployment, keeps_join_key: bool = False) -> None:
         names += [f"node-{node}", f"node-{node}-control", f"node-{node}-balance", f"port-{node}"]
         for path in glob.glob(glob.escape(deployment.config_of(node)) + "*"):
             os.unlink(path)
-        for left in ("services", "receivers", "peers.pem", "control.sock.peers"):
+        for left in ("services", "receivers", "peers.pem", "control.sock.peers", "trust.txt"):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(f"{deployment.own_sockets}/node-{node}-{left}")
     for name in names:

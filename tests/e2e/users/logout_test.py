@@ -29,6 +29,10 @@ def test_where_a_cleaner_removed_the_folder_the_processes_are_shown_and_ended(
         lost = person.deploy(*command, code=3).text()
         assert f"{before} of its processes run on" in lost and "destroy" in lost, lost
     assert "of its processes run on" in person.deploy("deploy", code=1).text()
+    os.makedirs(place, exist_ok=True)
+    os.chown(place, person.id, person.id)
+    with open(f"{place}/node-1-trust.txt", "a", encoding="ascii"):
+        pass  # as a node writes it when its TLS directory is gone
     person.deploy("destroy")
     assert not person.processes() and not os.path.exists(place), list(os.walk(place))
 
