@@ -26,7 +26,7 @@ struct Options read_options(int argc, char** argv) {
       {"size-max", 1, nullptr, 'm'},    {"seconds", 1, nullptr, 's'},  {"warmup", 1, nullptr, 'u'},
       {"rate", 1, nullptr, 'r'},        {"window", 1, nullptr, 'w'},   {"poll", 0, nullptr, 'p'},
       {"pid", 1, nullptr, 'i'},         {"pair", 1, nullptr, 't'},     {"batch", 1, nullptr, 'c'},
-      {"first-trips", 1, nullptr, 'f'}, {"counters", 1, nullptr, 'o'}, {0}};
+      {"first-trips", 1, nullptr, 'f'}, {"counters", 1, nullptr, 'o'}, {}};
   struct Options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
   bool is_wrong = false;
   for (int key; (key = getopt_long(argc, argv, "", kKnown, nullptr)) != -1;) {
