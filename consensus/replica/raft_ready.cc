@@ -131,7 +131,7 @@ void RaftReplica::on_stored(std::size_t place, const durable::LogJob& job) {
     on_new_streams();
     is_installing_ = is_outdated_ = false;
     given_up_ = 0;
-    bytes_since_snapshot_ = bytes_in_snapshot_ = 0;
+    bytes_since_snapshot_ = bytes_in_snapshot_ = further_puts_ = 0;
   }
   for (const raft::Message& message : sequel.responses) {
     if (message.to == config_.raft.id) {
@@ -180,7 +180,11 @@ std::span<const raft::Entry> RaftReplica::apply(std::span<const raft::Entry> ent
       continue;
     }
     const std::uint64_t stream_bytes = keeper_.applied_bytes();
-    note_renewal(entry, apply_command(entry.index, entry.term, entry.payload(), true));
+    const machine::Answer result = apply_command(entry.index, entry.term, entry.payload(), true);
+    note_renewal(entry, result);
+    if (result.count > 1 &&
+        static_cast<machine::Kind>(entry.payload()[kEnvelopeBytes + 1]) == machine::Kind::kPutBatch)
+      further_puts_ += result.count - 1;
     if (keeper_.applied_bytes() != stream_bytes) {
       raft_->arena().reference(entry.data);
       unstored_payloads_.push_back(entry.data);

@@ -263,8 +263,9 @@ class RaftReplica final : public Replica {
   bool has_lost_to_leader_ = false;
   Nanos repeat_lost_at_;
   std::array<Sequel, kJobs> sequels_;
-  std::vector<const std::byte*> unstored_payloads_;      // referenced for the keeper's next errand
-  raft::EntryId acknowledged_;                           // in the latest response, with its term
+  std::vector<const std::byte*> unstored_payloads_;  // referenced for the keeper's next errand
+  std::uint64_t further_puts_ = 0;  // since the snapshot, behind the first of each batch
+  raft::EntryId acknowledged_;      // in the latest response, with its term
   std::map<NodeId, std::vector<std::byte>> to_confirm_;  // leader: the renewals of this pass
   struct {
     std::vector<RequestSlot> waiting;

@@ -163,7 +163,8 @@ bool RaftReplica::wants_snapshot() const {
           snapshot_.size_bytes * std::min(config_.compaction_percent, 100U)) /
       100;
   const bool is_large = bytes_since_snapshot_ >= config_.held_bytes_max;
-  const bool is_due = since >= config_.compaction_entries || is_large || is_long_by_streams();
+  const bool is_due =
+      since + further_puts_ >= config_.compaction_entries || is_large || is_long_by_streams();
   if (!is_due || bytes_since_snapshot_ < worth) return false;
   const bool is_held = since < config_.held_entries_max && !is_large && given_up_ == 0 &&
                        !snapshot_.empty() && needed_by_followers() <= snapshot_.index;
@@ -218,12 +219,16 @@ void RaftReplica::finish_snapshot(const raft::Snapshot& snapshot) {
   bytes_since_snapshot_ -= std::exchange(bytes_in_snapshot_, 0);
   const bool is_replaced = std::exchange(is_damaged_, false) && snapshot.index == snapshot_.index;
   if (snapshot.index <= snapshot_.index && !is_replaced) return;  // the leader has sent a newer one
+  // Each put of a batch counts as an entry, or batches would fill all memory that the log may have.
+  const std::uint64_t entries = snapshot.index.value - snapshot_.index.value + 1;
+  const std::uint64_t kept_entries =
+      config_.kept_entries * entries / (entries + std::exchange(further_puts_, 0));
   if (!is_replaced) previous_snapshot_ = snapshot_.index;
   snapshot_ = snapshot;
   raft_->snapshot_made(snapshot);
   snapshot_state_bytes_ = saving_state_bytes_;
   is_outdated_ = false;
-  compact_to_ = std::min(raft_->log().before_last(snapshot.index, kept_bytes, config_.kept_entries),
+  compact_to_ = std::min(raft_->log().before_last(snapshot.index, kept_bytes, kept_entries),
                          needed_by_followers());
 }
 

@@ -117,6 +117,18 @@ TEST_F(OrderedLogOfLargeMessages, ALargePayloadIsReadFromItsFile) {
   EXPECT_EQ(cluster_.any(1).counts().streams.entries_fetched, 0U);
 }
 
+TEST_F(OrderedLog, TheRaftLogCountsEachPutOfABatchAsAnEntry) {
+  await_level(machine::kLevelKnown);
+  std::vector<std::byte> row;
+  for (int i = 0; i < 200; ++i)
+    machine::append_item(machine::PutItem{{}, bytes_in("key"), bytes_in("value")}, row);
+  ASSERT_EQ(cluster_.told(1, {.kind = machine::Kind::kPutBatch, .value = row}).answer.count, 200U);
+  cluster_.run_for(seconds(1));
+  const ConsensusCounts counts = cluster_.any(1).counts();
+  EXPECT_EQ(counts.snapshots_made, 1U);
+  EXPECT_GT(counts.first_index + 3, counts.snapshot_index);
+}
+
 TEST(OrderedLogFile, HoldsTheLargestPayloadBehindItsHead) {
   const std::vector<std::byte> entry(machine::kEntryBytesMin + machine::kPayloadBytesMax);
   std::vector<std::byte> file;
