@@ -95,16 +95,19 @@ asio::awaitable<bool> RecordKeeper::until(std::function<bool()> holds, Nanos tim
   co_return is_so;
 }
 
-asio::awaitable<void> RecordKeeper::catch_up() {
+asio::awaitable<void> RecordKeeper::catch_up(Nanos timeout) {
   const auto is_in_force = [this](const auto& fact) {
     return !fact.first.starts_with(kIssuedFacts) || parts_.keys.trust_facts().contains(fact.first);
   };
   // A pass that is under way may have read the record too early.
   const std::uint64_t enough = passes_ + 2;
   const auto is_current = [&] {
-    return passes_ >= enough && (!record_ || std::ranges::all_of(record_->facts(), is_in_force));
+    if (passes_ < enough) return false;
+    // A read also fails when the members change during it.
+    return record_ ? std::ranges::all_of(record_->facts(), is_in_force)
+                   : parts_.state.report().consensus.leader == kNoNode;
   };
-  co_await until(is_current, seconds(1));
+  co_await until(is_current, timeout);
 }
 
 asio::awaitable<void> RecordKeeper::pass() {

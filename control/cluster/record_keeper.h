@@ -61,8 +61,9 @@ class RecordKeeper {
   void learn(const Facts& facts);
   // Keeps the reconciler running until `holds`. False: it did not within that time.
   asio::awaitable<bool> until(std::function<bool()> holds, Nanos timeout);
-  // Waits, for a second at most, until the facts that the record has now are in force here.
-  asio::awaitable<void> catch_up();
+  // Waits until the facts that the record has now are in force here. Without a leader it does not
+  // wait for a record that cannot be read.
+  asio::awaitable<void> catch_up(Nanos timeout);
 
  private:
   asio::awaitable<void> pass();

@@ -113,7 +113,7 @@ asio::awaitable<RpcResult> revoke(MethodParts& parts, Json params, std::shared_p
 asio::awaitable<RpcResult> remove_and_revoke(MethodParts& parts, Json params, Removal remove) {
   const NodeId node{params.at("node_id").get<std::uint16_t>()}, self = parts.state.table().self();
   const Nanos begun = monotonic_now(), timeout = seconds_in(params, "timeout_seconds", 5);
-  co_await parts.keeper.catch_up();
+  co_await parts.keeper.catch_up(timeout / 2);
   const bool keeps_access = params.value("keep_access", false);
   const auto plan =
       parts.keys.plan_removal(node, keeps_access, params.value("issued", "") == "revoke");

@@ -151,7 +151,7 @@ def test_a_removed_voter_loses_its_access_and_its_power_to_issue(scene):
         read(machine, "operator-anna", 0)
         a.eventually("ringroad registry range ringroad/cluster/issued/ -j | "
                      f"grep -c operator/anna | grep -x {4 - node}")
-        assert "operator/anna" in a.run(f"ringroad cluster remove {node}", 1).text()
+        assert "operator/anna" in a.run(f"ringroad cluster remove {node} --timeout 60", 1).text()
         said = a.run(f"ringroad cluster remove {node} --issued {choice} --timeout 60").text()
         assert "are revoked" in said and node not in links_up(a), said
         machine.run("ringroad cert create --operator thief $DIR/tls", None)
