@@ -48,6 +48,7 @@ class Blob {
     if (head_ == nullptr) return {};
     return {reinterpret_cast<const std::byte*>(head_ + 1), head_->size_bytes};
   }
+  void prefetch() const { __builtin_prefetch(head_); }
   std::size_t size() const { return head_ == nullptr ? 0 : head_->size_bytes; }
 
  private:

@@ -41,6 +41,9 @@ bool History::is_trimmed(const Limits& limits) const {
 
 void History::drop_oldest_revision() {
   compacted_ = events_.front().revision;
+  // Old values are not in the cache.
+  constexpr std::uint64_t kAhead = 8;
+  if (events_.size() > kAhead) events_.at(events_.first() + kAhead).value.prefetch();
   while (events_.front().revision == compacted_) {
     bytes_ -= stored_bytes(events_.front());
     events_.pop_front();

@@ -34,6 +34,12 @@ class KeyTable {
 
   // Where the key is, or where it belongs.
   Place place_of(Bytes key) { return map_.lower_bound(key); }
+  // The same, but without a search if the key comes right after the one at `previous`.
+  Place place_of(Bytes key, Place previous) {
+    if (previous == map_.end() || !KeyLess{}(previous->first, key)) return place_of(key);
+    ++previous;
+    return previous == map_.end() || !KeyLess{}(previous->first, key) ? previous : place_of(key);
+  }
   bool is_at(Place place, Bytes key) { return place != map_.end() && names(place, key); }
   const KeyRecord* find(Bytes key) const {
     const auto at = map_.find(key);

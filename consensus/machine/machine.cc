@@ -104,12 +104,14 @@ Answer Machine::execute(const Request& request, Index index, Term term) {
   });
 }
 
+bool Machine::has_memory_for(const Request& write) const {
+  return state_->registry.has_memory_for(write.key, write.value.size()) ||
+         replaces_bucket_value(*state_, write.key, write.value.size());
+}
+
 Answer Machine::execute_once(const Request& request, Index index) {
   Registry& registry = state_->registry;
-  if (writes_value(request) && !registry.has_memory_for(request.key, request.value.size()) &&
-      !replaces_bucket_value(*state_, request.key, request.value.size())) {
-    return {.status = Status::kNoRoom};
-  }
+  if (writes_value(request) && !has_memory_for(request)) return {.status = Status::kNoRoom};
   switch (request.kind) {
     case Kind::kPut:
       return registry.put(request);
@@ -130,7 +132,7 @@ Answer Machine::execute_once(const Request& request, Index index) {
     case Kind::kRevokeLease:
       return registry.revoke(request.lease);
     case Kind::kPutBatch:
-      return put_batch(request, index);
+      return put_batch(request);
     case Kind::kAppend:
     case Kind::kAppendBatch:
       return append_to_log(*state_, request, index);
@@ -151,10 +153,12 @@ Answer Machine::execute_once(const Request& request, Index index) {
 }
 
 // Each put takes the next revision.
-Answer Machine::put_batch(const Request& batch, Index index) {
+Answer Machine::put_batch(const Request& batch) {
   Answer stored{.value = next(revision()).value}, latest;
+  KeyTable::Place previous = state_->registry.before_batch();
   stored.more = !for_each_write(batch, [&](const Request& put) {
-    latest = execute_once(put, index);
+    latest = has_memory_for(put) ? state_->registry.put_next(put, previous)
+                                 : Answer{.status = Status::kNoRoom};
     stored.count += latest.status == Status::kOk ? 1 : 0;
     return latest.status == Status::kOk;
   });

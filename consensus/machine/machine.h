@@ -85,7 +85,8 @@ class Machine {
   std::size_t answer_query(Bytes bytes, std::span<std::byte> to);
   Answer execute(const Request& request, Index index, Term term);
   Answer execute_once(const Request& request, Index index);
-  Answer put_batch(const Request& batch, Index index);
+  Answer put_batch(const Request& batch);
+  bool has_memory_for(const Request& write) const;
   Answer advance_clock(const Request& request, Term term);
   Answer raise_level(const Request& request);
   void import_marks();

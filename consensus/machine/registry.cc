@@ -81,11 +81,17 @@ void Registry::discard_some() {
 }
 
 Answer Registry::put(const Request& request) {
-  return store(keys_.place_of(request.key), request.key, request.value, request.lease);
+  KeyTable::Place place = keys_.place_of(request.key);
+  return store(place, request.key, request.value, request.lease);
+}
+
+Answer Registry::put_next(const Request& request, KeyTable::Place& previous) {
+  previous = keys_.place_of(request.key, previous);
+  return store(previous, request.key, request.value, request.lease);
 }
 
 Answer Registry::compare_and_swap(const Request& request) {
-  const KeyTable::Place place = keys_.place_of(request.key);
+  KeyTable::Place place = keys_.place_of(request.key);
   const bool exists = keys_.is_at(place, request.key);
   bool holds = false;
   if (request.has(kIfAbsent)) {
@@ -105,7 +111,7 @@ Answer Registry::compare_and_swap(const Request& request) {
   return {.count = 1};
 }
 
-Answer Registry::store(KeyTable::Place place, Bytes key, Bytes value, LeaseId lease) {
+Answer Registry::store(KeyTable::Place& place, Bytes key, Bytes value, LeaseId lease) {
   struct {
     Revision created;
     std::uint64_t version = 0;
@@ -115,7 +121,7 @@ Answer Registry::store(KeyTable::Place place, Bytes key, Bytes value, LeaseId le
   if (exists) {
     old = {place->second.created, place->second.version, place->second.lease};
     // Its size is needed below, and seldom in the cache. The new value is copied meanwhile.
-    __builtin_prefetch(place->second.value.bytes().data());
+    place->second.value.prefetch();
   }
   const Blob stored_value(value);
   if (lease != kNoLease && lease != old.lease) {

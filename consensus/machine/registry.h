@@ -25,6 +25,9 @@ class Registry {
 
   // Commands, as Request describes them.
   Answer put(const Request& request);
+  // A put of a batch. `previous` begins as before_batch(), and no other command may come between.
+  Answer put_next(const Request& request, KeyTable::Place& previous);
+  KeyTable::Place before_batch() { return keys_.map().end(); }
   Answer erase(const Request& request, bool spares_record_keys = false);
   Answer compare_and_swap(const Request& request);
   Answer grant(LeaseId id, Nanos time_to_live);
@@ -49,7 +52,8 @@ class Registry {
   friend class SnapshotWriter;
   friend class SnapshotReader;
 
-  Answer store(KeyTable::Place place, Bytes key, Bytes value, LeaseId lease);
+  // Leaves `place` valid, also if it adds the key.
+  Answer store(KeyTable::Place& place, Bytes key, Bytes value, LeaseId lease);
   // Returns the place of the next key.
   KeyTable::Place erase_at(KeyTable::Place place, EventType why);
   bool may_be_held(LeaseId id, const Rules& rules) const;

@@ -312,6 +312,8 @@ bool cluster_body_makes_sense(const Request& r) {
     return cluster_body_makes_sense(r);
   }
   if (is_batch(r.kind)) {
+    // Another CPU has written the items, and each one's size leads to the next.
+    for (std::size_t at = 0; at < r.value.size(); at += 64) __builtin_prefetch(&r.value[at]);
     return r.key.empty() && uses(kValue, 0) &&
            (r.kind == Kind::kPutBatch ? is_row<PutItem>(r.value, kBatchPutsMax)
                                       : is_row<EntryItem>(r.value, kBatchProposalsMax));

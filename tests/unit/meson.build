@@ -85,8 +85,8 @@ unit_programs = {
     'dependencies': [log_tool_dep, memory_files_dep,
                      declare_dependency(link_with: registry_client_lib)],
     'tests': {
-      'machine': ['machine', ['listings', 'model', 'readings', 'snapshot_map', 'snapshot_queue',
-                              'watch']],
+      'machine': ['machine', ['listings', 'model', 'put_batch', 'readings', 'snapshot_map',
+                              'snapshot_queue', 'watch']],
       'consensus-client': ['consensus_client', ['registry_client', 'registry_words',
         'job_timeout', 'write_pipeline']],
       'stream_store': ['stream', ['store', 'deletion_checks']],
