@@ -62,9 +62,12 @@ def by_operation(context: Context) -> Rows:
     disk = measure.program("write_flush", "--bytes", 1 << 20)(context) / 256 / 5
     with scale.deployed(context, 5) as cluster:
         scale.start_sinks(cluster, range(2, 6))
-        for name, words, copies, limit in (("point to point", ("run", "--to", 2), 1, port),
-                                           ("to all four", ("run", "--to", "all"), 4, port / 4),
-                                           ("consensus write", ("consensus",), 1, disk)):
+        for name, words, copies, limit in (
+                ("point to point", ("run", "--to", 2), 1, port),
+                ("to all four", ("run", "--to", "all"), 4, port / 4),
+                ("consensus write, 256 in flight", ("consensus",), 1, disk),
+                ("consensus write, 4,096 in flight", ("consensus", "--clients", 8, "--depth", 512),
+                 1, disk)):
             row = _of_run(measure.run(
                 context, GENERATOR, *words, "--node", cluster.path("node-1.sock"), "--quiet",
                 "--json", "--warmup", "1s", "--duration", f"{max(3.0, context.seconds):g}s"))
