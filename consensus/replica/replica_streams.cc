@@ -145,7 +145,8 @@ void Replica::read_stream(RequestSlot slot, const machine::AnswerReader& index) 
                 .last = by_time ? stream.last : first + index.answer().count - 1,
                 .since_ns = static_cast<std::uint64_t>(request.time.count),
                 .is_known_lost = by_time ? !stream.lost.empty() : stream.lost_until(first) > first,
-                .item_bytes = stream::mean_item_bytes(stream)});
+                .item_bytes = stream::mean_item_bytes(stream),
+                .stream_last = stream.last});
 }
 
 void Replica::on_stream_read(const stream::Read& read) {

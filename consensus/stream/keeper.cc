@@ -92,6 +92,7 @@ void Keeper::Work::run(FileSystem& files) {
   is_written = store->write();
   for (const StreamId stream : distrusted) store->distrust(stream);
   for (Read& read : reads) serve(read);
+  for (ReaderCache::Fetch& fetch : fetches) serve(fetch);
   if (check) check->held_until = store->held_until(check->stream, check->position);
   if (check && check->held_until == check->position) {
     check->gap_until = store->gap_until(check->stream, check->position);
@@ -135,6 +136,17 @@ void Keeper::Work::serve(Read& read) const {
   if (!read.is_lacking) return;
   read.gap_until = store->gap_until(read.stream, read.first);
   if (store->may_hold(read.stream, read.first)) read.certain_until = 0;
+}
+
+void Keeper::Work::serve(ReaderCache::Fetch& fetch) const {
+  for (std::uint64_t next = fetch.first; fetch.pages.size() < fetch.pages_max;) {
+    Read page{.first = next};
+    page.count = store->read(fetch.stream, next, fetch.last, items_bytes_max, page.items);
+    // An entry above the size of a page would break the cache's bound.
+    if (page.count == 0 || page.items.size() > items_bytes_max) return;
+    next += page.count;
+    fetch.pages.push_back(std::move(page));
+  }
 }
 
 // ---- inputs ----
@@ -209,16 +221,19 @@ void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::
 }
 
 void Keeper::read(Read read) {
-  if (read.purpose == Read::Purpose::kProgram) {
-    in_log_.forget_before(host_.log_first());
-    read.items.swap(spare_items_);
-    in_log_.serve(read, errand_.items_bytes_max);
-    if (read.count > 0) host_.on_read(read);
-    read.items.clear();
-    read.items.swap(spare_items_);
-    if (read.count > 0) return;
-  }
-  reads_.push_back(std::move(read));
+  if (!answers_from_memory(read)) reads_.push_back(std::move(read));
+}
+
+bool Keeper::answers_from_memory(Read& read) {
+  if (read.purpose != Read::Purpose::kProgram) return false;
+  in_log_.forget_before(host_.log_first());
+  read.items.swap(spare_items_);
+  in_log_.serve(read, errand_.items_bytes_max);
+  if (read.count == 0) cache_.serve(read);
+  if (read.count > 0) host_.on_read(read);
+  read.items.clear();
+  read.items.swap(spare_items_);
+  return read.count > 0;
 }
 
 bool Keeper::wants_backup_read() const {
@@ -370,7 +385,10 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
   applied_ = state.applied;
   if (is_whole() || scrub_at_ == kNever) whole_at_ = now;
   const bool tidies = now >= tidy_at_;
-  if (tidies) watch_peers(streams, now);
+  if (tidies) {
+    watch_peers(streams, now);
+    cache_.forget_idle();
+  }
   follow_members(state);
   tend_copies(streams, now);
   is_tidying_ = (is_tidying_ || tidies) && !holds_files(now);
@@ -384,11 +402,12 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
     errand_.reads.push_back(std::move(reads_.front()));
   }
   server_.take_reads(errand_.reads);
+  cache_.take_fetches(errand_.fetches);
   if (!appends_.all.empty()) store_at_ = std::min(store_at_, now + kGatherTime);
   const bool stores = now >= store_at_ || appends_.bytes >= kGatheredBytes;
-  if (!stores && !errand_.compacts && errand_.reads.empty() && !errand_.check &&
-      errand_.sheds.empty() && errand_.digests.empty() && !tidies && !flushes && !errand_.scrubs &&
-      !is_tidying_ && errand_.drops.empty()) {
+  if (!stores && !errand_.compacts && errand_.reads.empty() && errand_.fetches.empty() &&
+      !errand_.check && errand_.sheds.empty() && errand_.digests.empty() && !tidies && !flushes &&
+      !errand_.scrubs && !is_tidying_ && errand_.drops.empty()) {
     return nullptr;
   }
   std::swap(errand_.appends, appends_);
@@ -440,6 +459,9 @@ absl::Status Keeper::on_errand_done(Nanos now) {
     to_tell_.reset();
   }
   for (Read& read : errand_.reads) finish_read(read, now);
+  for (ReaderCache::Fetch& fetch : errand_.fetches) cache_.on_fetched(fetch);
+  errand_.fetches.clear();
+  for (Read& read : std::exchange(reads_, {})) this->read(std::move(read));
   server_.send_replies(now);
   for (const Comparison::Task& task : errand_.digests) comparison_.on_done(task, now);
   errand_.digests.clear();
@@ -463,6 +485,7 @@ void Keeper::finish_read(Read& read, Nanos now) {
     const raft::NodeSet keepers = placement_.keepers(read.home, read.copies);
     remote_.begin(std::move(read), keepers, now);
   } else {
+    cache_.on_stored_read(read);
     host_.on_read(read);
   }
 }

@@ -23,6 +23,7 @@
 #include "consensus/stream/fetch_server.h"
 #include "consensus/stream/log_copies.h"
 #include "consensus/stream/placement.h"
+#include "consensus/stream/reader_cache.h"
 #include "consensus/stream/remote_reads.h"
 #include "consensus/stream/store.h"
 #include "consensus/stream/walk.h"
@@ -37,6 +38,7 @@ class Keeper {
   using Host = stream::Host;
 
   // `items_bytes_max` limits the items of a read, `ahead_bytes_max` what a repair reads ahead.
+  // Programs' reads get a quarter of that.
   Keeper(Host& host, std::size_t items_bytes_max, NodeId self,
          std::uint64_t ahead_bytes_max = ReadAhead::kBytesMax)
       : self_(self),
@@ -46,7 +48,8 @@ class Keeper {
         server_(host),
         placement_(self),
         walk_(host, placement_, self, items_bytes_max, ahead_bytes_max),
-        comparison_(host, placement_, self) {}
+        comparison_(host, placement_, self),
+        cache_(items_bytes_max, ahead_bytes_max / 4) {}
 
   // The index is new: after a start, or from a snapshot of the entries up to `applied`.
   void on_index(const machine::Streams& streams, raft::Index applied);
@@ -56,7 +59,7 @@ class Keeper {
   // Any but a greeting, a survey or a report.
   void on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
                   Nanos now);
-  // Host::on_read() gets it later. A program's read of entries in the log ends before this returns.
+  // Host::on_read() gets it later. A program's read of entries in memory ends before this returns.
   void read(Read read);
   // A further read of a backup would not have to wait behind others.
   bool wants_backup_read() const;
@@ -137,6 +140,7 @@ class Keeper {
     explicit Work(std::size_t bytes_max) : items_bytes_max(bytes_max) {}
     void run(FileSystem& files) override;
     void serve(Read& read) const;
+    void serve(ReaderCache::Fetch& fetch) const;
     void drop_some(std::size_t files_max);
 
     const std::size_t items_bytes_max;
@@ -154,6 +158,7 @@ class Keeper {
     Placement::Ends sheds;
     std::optional<Retained> retained;
     std::vector<Read> reads;
+    std::vector<ReaderCache::Fetch> fetches;
     Flush flush = Flush::kNone;
     std::vector<StreamId> distrusted;
     std::optional<Walk::Check> check;
@@ -174,6 +179,7 @@ class Keeper {
   void place_anew();
   void note_deleted(StreamId stream, machine::PositionRange range);
   void on_fetch(NodeId from, const PeerMessage& fetch, const machine::Streams& streams);
+  bool answers_from_memory(Read& read);
   void finish_read(Read& read, Nanos now);
   void on_remote_read(Read read);
   void watch_peers(const machine::Streams& streams, Nanos now);
@@ -193,8 +199,9 @@ class Keeper {
   Placement placement_;
   Walk walk_;
   Comparison comparison_;
+  ReaderCache cache_;
   LogCopies in_log_;
-  std::vector<std::byte> spare_items_;  // for the next read from there
+  std::vector<std::byte> spare_items_;  // for the next read from memory
   bool awaits_flush_ = false;           // of what the walk has found
   Nanos whole_at_;                      // the last time
   Nanos copies_at_ = kNever;            // kNever: all members keep all streams

@@ -1,6 +1,6 @@
 consensus_stream_sources = files('backup_source.cc', 'comparison.cc', 'deletion_checks.cc',
   'fetch_server.cc', 'fetch_window.cc', 'keeper.cc', 'placement.cc', 'read_ahead.cc',
-  'remote_reads.cc',
+  'reader_cache.cc', 'remote_reads.cc',
   'store.cc',
   'store_compaction.cc', 'store_digest.cc',
   'stream_file.cc', 'survey.cc', 'walk.cc', 'log_copies.cc')

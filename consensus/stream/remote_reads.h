@@ -34,9 +34,10 @@ struct Read {
   // For a peer's walk: this member has applied the entries up to here, and still indexes them.
   std::uint64_t certain_until = 0;
   Purpose purpose = Purpose::kProgram;
-  machine::Blob name = {};       // for the walk: with it, a peer can confirm a gap
-  std::uint64_t item_bytes = 0;  // an estimate of the mean
-  NodeId source = kNoNode;       // the peer to ask first; afterwards the one that had the entries
+  machine::Blob name = {};        // for the walk: with it, a peer can confirm a gap
+  std::uint64_t item_bytes = 0;   // an estimate of the mean
+  NodeId source = kNoNode;        // the peer to ask first; afterwards the one that had the entries
+  std::uint64_t stream_last = 0;  // of a program's read: how far the store may read ahead
   // What it came to.
   bool is_lacking = false;
   std::uint64_t gap_until = 0;  // if lacking: no member that has answered has those before
