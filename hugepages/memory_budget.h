@@ -23,6 +23,7 @@ struct MemoryLimits {
   // Messages to all other members together.
   std::uint64_t peer_bytes() const { return 2 * queue_bytes; }
   // Each of: entries that a repair reads ahead, those of a backup, and a backup's pages of state.
+  // A quarter of it: entries that are read ahead for programs.
   std::uint64_t read_ahead_bytes() const { return queue_bytes; }
 };
 

@@ -5,6 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "consensus/client/page_reader.h"
+
 namespace ringroad::agent {
 
 namespace {
@@ -74,10 +76,7 @@ class Reading final : public std::enable_shared_from_this<Reading> {
       bytes = items.size() - reader.rest().size();
     }
     if (bytes > 0) on_items_(id, items.first(bytes));
-    // A little less than fits, since sizes vary.
-    const std::size_t fitting = line_.value_bytes_max() * reader.answer().count / body.size();
-    range_.step = static_cast<std::uint32_t>(
-        std::clamp<std::size_t>(fitting - fitting / 16, 1, machine::kScanMax));
+    range_.step = entries_in_page(line_.value_bytes_max(), reader.answer().count, body.size());
     part = {.first = reader.next().number, .end = part.end};
     if (part.first >= part.end) parts_.pop_front();
     return !parts_.empty() || finish(DIST_REGISTRY_OK);

@@ -219,10 +219,10 @@ void RegistryClient::wait_for_number(Place place, machine::Bytes key) {
 
 inline void RegistryClient::leave_queues(Place place) {
   const State state = calls_[place].state;
-  std::deque<Place>* const queue = state == State::kQueued       ? &queued_
-                                   : state == State::kUnnumbered ? &unnumbered_
-                                   : state == State::kEnded      ? &ended_
-                                                                 : nullptr;
+  Fifo<Place>* const queue = state == State::kQueued       ? &queued_
+                             : state == State::kUnnumbered ? &unnumbered_
+                             : state == State::kEnded      ? &ended_
+                                                           : nullptr;
   if (queue != nullptr) queue->erase(std::ranges::find(*queue, place));
 }
 
@@ -373,7 +373,7 @@ void RegistryClient::on_opening_ended(Place opening) {
   }
   const bool is_passing = ran_out_of_time(call.end.error) || call.end.error == hindrance_ ||
                           is_due_to_restart(call.end.error);
-  for (const Place place : std::deque(unnumbered_)) {
+  for (const Place place : Fifo(unnumbered_)) {
     if (is_passing && calls_[place].deadline > call.deadline) continue;
     end(place, call.end.error, call.end.body);
   }

@@ -20,12 +20,12 @@
 #include <array>
 #include <bitset>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "consensus/client/fifo.h"
 #include "consensus/machine/answer.h"
 #include "dataplane/base/text_bytes.h"
 #include "dataplane/client/dist_registry.h"
@@ -213,7 +213,7 @@ class RegistryClient {
   Options options_;
   std::vector<Call> calls_;
   std::vector<Place> free_;
-  std::deque<Place> unnumbered_, queued_, ended_;
+  Fifo<Place> unnumbered_, queued_, ended_;
   std::array<std::uint64_t, 64> last_turns_{};  // see wait_for_number()
   Nanos next_due_ = kNever;                     // no call is due earlier
   // Why the first of `queued_` was not sent, and when it is tried again.

@@ -1,38 +1,13 @@
 #include "dataplane/client/log_reader.h"
 
-#include <utility>
-
 namespace ringroad::client {
 
-namespace {
-// A waiting read reports a lost leader after this time.
-constexpr Nanos kWaitTime = seconds(5);
-}  // namespace
+LogReader::LogReader(RegistryClient& client) : pages_(client, kTagBit) {
+  pages_.set_source({.kind = machine::Kind::kReadLog}, DIST_REGISTRY_LINEARIZABLE);
+}
 
 void LogReader::want(std::uint64_t position, Nanos now) {
-  if (position == 0 || is_in_page(position) || asked_ == position) return;
-  if (asked_ != 0 && !error_) client_.forget_at(place_, kTag);
-  asked_ = position;
-  error_.reset();
-  place_ = client_.ask(
-      {.request = {.kind = machine::Kind::kReadLog, .position = machine::LogPosition{position}},
-       .flags = host::kWaits},
-      kTag, now + kWaitTime);
-}
-
-bool LogReader::has_result(std::uint64_t position) const {
-  return is_in_page(position) || (asked_ == position && error_);
-}
-
-void LogReader::on_end(const RegistryEnd& end) {
-  const bool has_news = end.error == DIST_REGISTRY_OK ? end.reader().answer().count > 0
-                                                      : end.error != DIST_REGISTRY_TIMED_OUT;
-  if (!has_news) {
-    asked_ = 0;
-    return;
-  }
-  error_ = end.error;
-  answer_.assign_range(end.body);
+  if (position != 0 && !is_in_page(position)) pages_.want(position, now);
 }
 
 void LogReader::set_page(std::uint64_t position, std::vector<std::byte>& body) {
@@ -46,12 +21,10 @@ void LogReader::set_page(std::uint64_t position, std::vector<std::byte>& body) {
 LogReader::Result LogReader::take(std::uint64_t position, std::span<dist_registry_entry_t> entries,
                                   Nanos now) {
   if (!is_in_page(position)) {
-    if (asked_ != position || !error_) return {};
-    asked_ = 0;
-    if (*error_ != DIST_REGISTRY_OK)
-      return {.error = *error_, .compacted = machine::AnswerReader(answer_).answer().value};
-    set_page(position, answer_);
-    want(end_, now);
+    if (!pages_.has_result(position)) return {};
+    if (const auto error = pages_.take(spare_, now); error != DIST_REGISTRY_OK)
+      return {.error = error, .compacted = machine::AnswerReader(spare_).answer().value};
+    set_page(position, spare_);
   }
   Result result;
   for (; result.count < entries.size() && next_ < end_; ++next_) {

@@ -1,28 +1,30 @@
-// Reads the ordered log ahead of a program that goes through it. While the program works on one
-// page, the request for the next one is in flight. Pure; one thread's.
+// Hands a program the entries of the ordered log, as views into pages that are read ahead.
+// Pure; one thread's.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <vector>
 
-#include "consensus/client/registry_client.h"
+#include "consensus/client/page_reader.h"
 
 namespace ringroad::client {
 
 class LogReader {
  public:
-  static constexpr std::uint64_t kTag = std::uint64_t{1} << 61;
+  // Its questions have this bit in their tags.
+  static constexpr std::uint64_t kTagBit = std::uint64_t{1} << 61;
 
   // `client` outlives it.
-  explicit LogReader(RegistryClient& client) : client_(client) {}
+  explicit LogReader(RegistryClient& client);
 
   // Asks for the entries from `position` on, unless it has them or has asked already.
   void want(std::uint64_t position, Nanos now);
   // Whether take() has entries or an error for that position.
-  bool has_result(std::uint64_t position) const;
-  void on_end(const RegistryEnd& end);
+  bool has_result(std::uint64_t position) const {
+    return is_in_page(position) || pages_.has_result(position);
+  }
+  void on_end(const RegistryEnd& end) { pages_.on_end(end); }
   // Makes this answer the present page. It takes over the body's buffer.
   void set_page(std::uint64_t position, std::vector<std::byte>& body);
 
@@ -37,14 +39,10 @@ class LogReader {
  private:
   bool is_in_page(std::uint64_t position) const { return position == next_ && next_ < end_; }
 
-  RegistryClient& client_;
-  std::vector<std::byte> page_;
-  machine::Bytes rest_;               // of its items
+  PageReader pages_;
+  std::vector<std::byte> page_, spare_;
+  machine::Bytes rest_;               // of the page's items
   std::uint64_t next_ = 0, end_ = 0;  // their positions
-  std::uint64_t asked_ = 0;           // the position of the request; 0: there is none
-  RegistryClient::Place place_ = 0;
-  std::optional<dist_registry_error_t> error_;  // once that has ended
-  std::vector<std::byte> answer_;
 };
 
 }  // namespace ringroad::client

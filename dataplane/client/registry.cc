@@ -163,7 +163,7 @@ RegistryEnd dist_registry::await_slow_news(const machine::Request& request, Nano
 
 void dist_registry::on_end(const RegistryEnd& end) {
   if ((end.tag & WritePipeline::kTagBit) != 0) return writes_.on_end(end, monotonic_now());
-  if (end.tag == client::LogReader::kTag) return log_.on_end(end);
+  if ((end.tag & client::LogReader::kTagBit) != 0) return log_.on_end(end);
   if (end.tag == 0) {
     body_.assign_range(end.body);
     end_ = end;

@@ -88,7 +88,7 @@ unit_programs = {
       'machine': ['machine', ['listings', 'model', 'put_batch', 'readings', 'snapshot_map',
                               'snapshot_queue', 'watch']],
       'consensus-client': ['consensus_client', ['registry_client', 'registry_words',
-        'job_timeout', 'write_pipeline']],
+        'job_timeout', 'page_reader', 'write_pipeline']],
       'stream_store': ['stream', ['store', 'deletion_checks']],
       'log_tool': ['tools/log', ['commands', 'founding_commands']],
     },

@@ -117,6 +117,25 @@ TEST_F(OrderedLogOfLargeMessages, ALargePayloadIsReadFromItsFile) {
   EXPECT_EQ(cluster_.any(1).counts().streams.entries_fetched, 0U);
 }
 
+TEST_F(OrderedLog, AReaderThatGoesThroughTheFilesDoesNotWaitForEachPage) {
+  await_level(machine::kLevelKnown);
+  for (int i = 0; i < 400; ++i) append_batch(4, 1'000);
+  cluster_.kill(1);
+  cluster_.start(1);
+  std::uint64_t next = 1;
+  for (int page = 0; page < 4; ++page) {
+    if (page == 3) {
+      cluster_.run_for(milliseconds(10));
+      cluster_.stall_disk(1, true);
+    }
+    for (const auto& [position, payload] : entries_in(cluster_.told(1, machine::read_log(next)))) {
+      ASSERT_EQ(position, next++);
+      ASSERT_EQ(payload, all_[position]);
+    }
+    ASSERT_GT(next, 50U * (page + 1U));
+  }
+}
+
 TEST_F(OrderedLog, TheRaftLogCountsEachPutOfABatchAsAnEntry) {
   await_level(machine::kLevelKnown);
   std::vector<std::byte> row;
