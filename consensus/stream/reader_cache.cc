@@ -28,26 +28,40 @@ void ReaderCache::move_on(Reader& reader, const Read& read) const {
   }
 }
 
+// A reader with several requests in flight skips a few entries when an answer is short.
+ReaderCache::Reader* ReaderCache::reader_of(const Read& read) {
+  Reader* nearest = nullptr;
+  for (Reader& one : readers_) {
+    if (one.stream == read.stream && one.next <= read.first &&
+        read.first - one.next <= read.last + 1 - read.first &&
+        (nearest == nullptr || one.next > nearest->next)) {
+      nearest = &one;
+    }
+  }
+  return nearest;
+}
+
 [[gnu::flatten]] void ReaderCache::serve(Read& read) {
-  const auto reader = std::ranges::find_if(readers_, [&](const Reader& one) {
-    return one.stream == read.stream && one.next == read.first && !one.pages.empty();
-  });
-  if (reader == readers_.end() || read.since_ns != 0) return;
+  Reader* const reader = reader_of(read);
+  if (reader == nullptr || read.since_ns != 0) return;
   bool has_room = true;
   for (auto page = reader->pages.begin(); has_room && page != reader->pages.end(); ++page) {
     machine::for_each_item<machine::LogItem>(page->items, [&](const machine::LogItem& item) {
       return item.position.value < read.first || (has_room = read.add(item, items_bytes_max_));
     });
   }
-  move_on(*reader, read);
+  // An answer that ends with the cache would cost the reader a further round trip.
+  if (has_room && read.first + read.count <= read.last) {
+    read.count = 0;
+    read.items.clear();
+  } else {
+    move_on(*reader, read);
+  }
 }
 
 void ReaderCache::on_stored_read(const Read& read) {
   if (read.count == 0 || read.first + read.count > read.stream_last) return;
-  const auto known = std::ranges::find_if(readers_, [&](const Reader& one) {
-    return one.stream == read.stream && one.next == read.first;
-  });
-  if (known != readers_.end()) return move_on(*known, read);
+  if (Reader* const known = reader_of(read)) return move_on(*known, read);
   // Single reads must not push out those that go on.
   if (readers_.size() == kReadersMax) {
     const auto single = std::ranges::find(readers_, std::size_t{0}, &Reader::pages_wanted);

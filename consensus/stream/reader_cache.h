@@ -28,7 +28,7 @@ class ReaderCache {
   // All readers together hold `bytes_max` at most.
   ReaderCache(std::size_t items_bytes_max, std::uint64_t bytes_max);
 
-  // Gives the read entries, if it has the first one.
+  // Gives the read entries, if it has as many as the answer can take.
   void serve(Read& read);
   // The store has answered this read of a program.
   void on_stored_read(const Read& read);
@@ -49,6 +49,7 @@ class ReaderCache {
     std::deque<Read> pages = {};
   };
 
+  Reader* reader_of(const Read& read);
   void move_on(Reader& reader, const Read& read) const;
 
   const std::size_t items_bytes_max_, pages_max_;
