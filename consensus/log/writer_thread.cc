@@ -19,6 +19,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kRoomRetry{100};
 constexpr std::chrono::milliseconds kFileCheckInterval{1000};
+// A mark would delay the response that has just become due, and the next batch does its job too.
+constexpr std::chrono::milliseconds kMarkDelay{2};
 constexpr std::chrono::microseconds kLetIn{50};  // who attaches or detaches takes the lock
 
 std::string refused(const char* what, int error) {
@@ -99,7 +101,7 @@ void WriterThread::wake() {
   bell_.notify_one();
 }
 
-void WriterThread::sleep() {
+void WriterThread::sleep(std::chrono::milliseconds time) {
   std::unique_lock lock(sleep_mutex_);
   is_asleep_.store(true, std::memory_order_seq_cst);
   bool wants_room = false;
@@ -116,12 +118,12 @@ void WriterThread::sleep() {
   }
   // A wake-up without a reason does no harm: run() looks for jobs again.
   // NOLINTNEXTLINE(bugprone-spuriously-wake-up-functions)
-  if (!has_work) bell_.wait_for(lock, wants_room ? kRoomRetry : kFileCheckInterval);
+  if (!has_work) bell_.wait_for(lock, wants_room ? std::min(time, kRoomRetry) : time);
   is_asleep_.store(false, std::memory_order_seq_cst);
 }
 
 void WriterThread::run() {
-  std::chrono::steady_clock::time_point next_check;
+  std::chrono::steady_clock::time_point next_check, mark_at;
   while (true) {
     while (is_changing_.load(std::memory_order_seq_cst)) std::this_thread::sleep_for(kLetIn);
     const bool is_last = is_stopping_.load(std::memory_order_seq_cst);
@@ -131,6 +133,7 @@ void WriterThread::run() {
       next_check = begun + kFileCheckInterval;
     }
     if (serve()) {
+      if (has_flushed_) mark_at = begun + kMarkDelay;
       bool has_more = prepare();  // under load there is no idle moment for it
       if (has_flushed_ && flush_interval_ > Nanos{}) {
         const auto next = begun + std::chrono::nanoseconds(flush_interval_.count);
@@ -139,9 +142,10 @@ void WriterThread::run() {
       }
       continue;
     }
-    if (tidy_up()) continue;
+    const bool may_mark = is_last || begun >= mark_at;
+    if (may_mark ? tidy_up() : prepare()) continue;
     if (is_last) return;
-    sleep();
+    sleep(may_mark ? kFileCheckInterval : kMarkDelay);
   }
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <mutex>
 #include <string>
@@ -48,7 +49,7 @@ class WriterThread final : private Waker {
   bool tidy_up();
   void check_files();
   void wake() override;
-  void sleep();
+  void sleep(std::chrono::milliseconds time);
 
   std::mutex nodes_mutex_;  // nodes_, for the length of a pass
   std::vector<LogService> nodes_;
