@@ -50,6 +50,15 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("put several keys", value);
     case machine::Kind::kAppendBatch:
       return absl::StrCat("append several entries", value);
+    case machine::Kind::kSubmit:
+      return absl::StrCat("submit to ", key, value);
+    case machine::Kind::kReportReplica:
+      return absl::StrCat("a replica's report for ", key);
+    case machine::Kind::kBeginSnapshot:
+    case machine::Kind::kStoreSnapshot:
+      return absl::StrCat("store a snapshot of ", key);
+    case machine::Kind::kPublishOutput:
+      return absl::StrCat("publish events of ", key, value);
     case machine::Kind::kDeclare:
       return absl::StrCat("declare stream ", key);
     case machine::Kind::kConfigure:

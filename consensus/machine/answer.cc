@@ -1,6 +1,7 @@
 #include "consensus/machine/answer.h"
 
 #include "consensus/machine/index_items.h"
+#include "consensus/machine/service_items.h"
 
 namespace ringroad::machine {
 
@@ -65,6 +66,7 @@ template bool AnswerWriter::add(const GroupItem&);
 template bool AnswerWriter::add(const OfferItem&);
 template bool AnswerWriter::add(const PositionItem&);
 template bool AnswerWriter::add(const QueueItem&);
+template bool AnswerWriter::add(const ServiceItem&);
 
 // Flattened, as the coders of requests are.
 [[gnu::flatten]] std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
@@ -118,5 +120,6 @@ template bool AnswerReader::take(GroupItem&);
 template bool AnswerReader::take(OfferItem&);
 template bool AnswerReader::take(PositionItem&);
 template bool AnswerReader::take(QueueItem&);
+template bool AnswerReader::take(ServiceItem&);
 
 }  // namespace ringroad::machine

@@ -32,6 +32,7 @@
 //                  `more` then says that the queue of that name once had the job
 //   list jobs      jobs (job_items.h)
 //   list queues    queues (job_items.h)
+//   list services  services (service_items.h)
 //   put batch      the version of each stored key, as positions; 0: the history has it no more
 //   await ends     ids, as positions
 //   await revocation  none; `value` is the queue's timeout in ns, and `next` the applied index

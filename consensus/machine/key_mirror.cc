@@ -263,7 +263,8 @@ Answer declare_with_record(State& state, const Request& request, Index index) {
 }  // namespace
 
 Answer execute_with_record(State& state, const Request& request, Index index) {
-  if (request.kind == Kind::kIndex || request.kind == Kind::kDeclare) {
+  if (request.kind == Kind::kIndex || request.kind == Kind::kDeclare ||
+      request.kind == Kind::kReportReplica || request.kind == Kind::kBeginSnapshot) {
     const Session* const session = state.sessions.find(request.session);
     state.streams.set_program(session == nullptr ? 0 : stamp_of(session->time_to_live));
   }

@@ -6,6 +6,7 @@ consensus_machine_sources = files('answer.cc', 'cluster_record.cc', 'downtime.cc
   'readings.cc', 'registry.cc', 'request.cc', 'retention.cc', 'sessions.cc', 'shares.cc',
   'snapshot.cc', 'snapshot_reader.cc', 'stream_tables.cc', 'streams.cc', 'streams_clock.cc',
   'streams_index.cc', 'streams_jobs.cc', 'streams_results.cc', 'streams_tasks.cc',
+  'service_votes.cc', 'streams_services.cc',
   'subject_walk.cc')
 consensus_machine_lib = static_library('ringroad_consensus_machine', consensus_machine_sources,
   cpp_args: request_arguments, override_options: hot_options,

@@ -343,6 +343,27 @@ Result list_queues(const State& state, const Request& request, AnswerWriter& out
   return {};
 }
 
+Answer list_services(const State& state, const Request& request, AnswerWriter& out) {
+  const Streams::Map& map = state.streams.map();
+  for (auto at = map.lower_bound(request.key); at != map.end(); ++at) {
+    const auto& [name, stream] = *at;
+    if (!text_in(name.bytes()).starts_with(kServicePrefix) ||
+        (!request.end.empty() && compare_bytes(name.bytes(), request.end) >= 0)) {
+      break;
+    }
+    if (!stream.service) continue;
+    const ServiceItem item{.name = std::string(text_in(name.bytes())),
+                           .id = stream.id,
+                           .first = stream.first,
+                           .last = stream.last,
+                           .bytes = stream.bytes,
+                           .clients = static_cast<std::uint32_t>(stream.service->clients.size()),
+                           .status = stream.service->status};
+    if (!out.add(item)) return cut(out);
+  }
+  return {};
+}
+
 // A queue with unindexed jobs may still have one whose id it does not find.
 Answer await_ends(const State& state, const Request& request, AnswerWriter& out) {
   const Streams& streams = state.streams;
@@ -408,6 +429,8 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
               .next = {state.cluster.described.count(), state.level.value}};
     case Kind::kListQueues:
       return list_queues(state, request, out);
+    case Kind::kListServices:
+      return {.answer = list_services(state, request, out)};
     case Kind::kAwaitEnds:
       return {.answer = await_ends(state, request, out)};
     case Kind::kListLosses:

@@ -7,6 +7,7 @@
 #include "consensus/machine/downtime.h"
 #include "consensus/machine/index_items.h"
 #include "consensus/machine/renewal_item.h"
+#include "consensus/machine/service_items.h"
 #include "dataplane/base/coder.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/base/text_bytes.h"
@@ -47,7 +48,7 @@ std::uint16_t flags_of(Kind kind, Level level) {
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 55) || (kind >= 64 && kind <= 88);
+  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 60) || (kind >= 64 && kind <= 89);
 }
 
 Level version_of(const Request& r) { return r.follows == 0 ? level_of(r.kind) : kLevelKnown; }
@@ -304,6 +305,41 @@ bool cluster_body_makes_sense(const Request& r) {
   return r.kind == Kind::kTakeDigest ? uses(0, 0) : uses(kLimit, kId) && r.limit <= kNodesMax;
 }
 
+bool are_outputs(Bytes value) {
+  bool are_good = is_row<OutputItem>(value, kOutputsMax);
+  for_each_item<OutputItem>(value, [&](const OutputItem& output) {
+    return are_good = are_good && output.topic.size() > 2 &&
+                      text_in(output.topic).starts_with("t/") &&
+                      is_row<EntryItem>(output.entries, kScanMax);
+  });
+  return are_good;
+}
+
+bool service_body_makes_sense(const Request& r) {
+  const auto uses = field_test(r);
+  if (r.key.size() > kStreamNameBytesMax || !text_in(r.key).starts_with(kServicePrefix))
+    return false;
+  const bool names_staged =
+      text_in(r.end).starts_with(kStagedPrefix) && r.end.size() <= kFollowerNameBytesMax;
+  switch (r.kind) {
+    case Kind::kSubmit:
+      return uses(kValue, 0) && r.value.size() >= ServiceEntry::kBytes &&
+             is_row<ServiceEntry>(r.value.first(ServiceEntry::kBytes), 1) &&
+             item_in<ServiceEntry>(r.value).kind < ServiceEntry::Kind::kClientEnd;
+    case Kind::kReportReplica:
+      return uses(kLease | kValue, kId) && is_row<ReplicaReport>(r.value, 1);
+    case Kind::kBeginSnapshot:
+      return uses(kId | kLease | kEnd, 0) && names_staged;
+    case Kind::kStoreSnapshot:
+      return uses(kId | kLease | kEnd | kValue, 0) && names_staged &&
+             is_row<ServiceSnapshot>(r.value, 1);
+    case Kind::kPublishOutput:
+      return uses(kId | kValue, kAt) && are_outputs(r.value);
+    default:
+      return uses(0, kEnd);
+  }
+}
+
 // Not inlined, so that the other kinds do not pay for it.
 [[gnu::noinline]] bool stream_body_makes_sense(const Request& r, Level level) {
   const auto uses = field_test(r);
@@ -318,6 +354,7 @@ bool cluster_body_makes_sense(const Request& r) {
            (r.kind == Kind::kPutBatch ? is_row<PutItem>(r.value, kBatchPutsMax)
                                       : is_row<EntryItem>(r.value, kBatchProposalsMax));
   }
+  if (is_of_service(r.kind)) return service_body_makes_sense(r);
   if (r.kind == Kind::kListStreams || r.kind == Kind::kListQueues) return uses(0, kEnd | kLimit);
   if (r.kind == Kind::kListLosses) return uses(0, 0);
   if (r.kind == Kind::kKeepLeases)

@@ -135,6 +135,17 @@
 //   put batch      value: puts
 //   append batch   value: proposals
 //
+// And replicated services (service_items.h). `key` is the service's stream, and `lease` a
+// replica's:
+//
+//   submit          value: one entry for the service's log
+//   report replica  after, lease, value: a report. Without `after` it makes the service if need be
+//   begin snapshot  after, lease. Makes the staged stream `end`, in place of an earlier one
+//   store snapshot  after, lease, end, value: a snapshot. kStale: its events are not published yet
+//   publish output  after, value: outputs. The service has had `position` events before them.
+//                   kNotFound with `more`: it is a topic that does not exist
+//   list services   those of [key, end)
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -211,6 +222,11 @@ enum class Kind : std::uint8_t {
   kKeepLeases = 53,
   kPutBatch = 54,
   kAppendBatch = 55,
+  kSubmit = 56,
+  kReportReplica = 57,
+  kBeginSnapshot = 58,
+  kStoreSnapshot = 59,
+  kPublishOutput = 60,
   kGet = 64,
   kRange = 65,
   kWatch = 66,
@@ -236,8 +252,12 @@ enum class Kind : std::uint8_t {
   kAwaitEnds = 86,
   kAwaitRevocation = 87,
   kAwaitStreams = 88,
+  kListServices = 89,
 };
 constexpr bool is_batch(Kind kind) { return kind == Kind::kPutBatch || kind == Kind::kAppendBatch; }
+constexpr bool is_of_service(Kind kind) {
+  return (kind >= Kind::kSubmit && kind <= Kind::kPublishOutput) || kind == Kind::kListServices;
+}
 constexpr bool appends_to_log(Kind kind) {
   return kind == Kind::kAppend || kind == Kind::kAppendBatch;
 }
@@ -247,7 +267,7 @@ constexpr bool may_follow(Kind kind) {
 }
 constexpr Level level_of(Kind kind) {
   if (kind == Kind::kBuryJob || kind == Kind::kKeepLeases || kind == Kind::kAwaitStreams ||
-      is_batch(kind)) {
+      is_batch(kind) || is_of_service(kind)) {
     return kLevelKnown;
   }
   if (kind == Kind::kLimitState || kind == Kind::kShortenKeyWindow) return kLevelBounds;
@@ -333,7 +353,7 @@ constexpr bool begins_work(const Request& request) {
   return may_follow(request.kind) || request.kind == Kind::kGrantLease ||
          adds_entries(request.kind) || request.kind == Kind::kClaim ||
          request.kind == Kind::kTake || request.kind == Kind::kPutWhile ||
-         request.kind == Kind::kDeliver ||
+         request.kind == Kind::kDeliver || request.kind == Kind::kSubmit ||
          (request.kind == Kind::kCompareAndSwap && !request.has(kThenDelete));
 }
 

@@ -217,6 +217,8 @@ void remove_from_spans(Stream& queue, PositionRange range, std::uint64_t pieces_
 // A stream with jobs in work needs each reading, since any lease may have ended.
 Nanos due_of(const Stream& stream, const Rules& rules) {
   if (!stream.held.empty() || !stream.workers.empty() || stream.lacks_credit()) return Nanos{};
+  if (const auto& service = stream.service)
+    return service->clients.empty() && service->status.replicas.empty() ? kNever : Nanos{};
   if (stream.is_indexed())
     return stream.index.sweep_from != 0 ? Nanos{1} : first_expires_at(stream);
   const Keep& keep = stream.keep;

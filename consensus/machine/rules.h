@@ -85,6 +85,7 @@ struct Rules {
 
   bool has_batches = false;         // and requests that follow each other (sessions.h)
   bool stores_ordered_log = false;  // as a stream (ordered_log.h)
+  bool has_services = false;        // streams_services.cc
 };
 
 constexpr Rules rules_of(Level level) {
@@ -120,7 +121,8 @@ constexpr Rules rules_of(Level level) {
           .spares_record_keys = level >= kLevelKnown,
           .holds_only_agents = level >= kLevelKnown,
           .has_batches = level >= kLevelKnown,
-          .stores_ordered_log = level >= kLevelKnown};
+          .stores_ordered_log = level >= kLevelKnown,
+          .has_services = level >= kLevelKnown};
 }
 
 }  // namespace ringroad::machine

@@ -261,9 +261,11 @@ void code(C& c, R& r) {
   for (auto* field : {&s.first, &s.last, &s.next}) c.number(*field);
   code_nanos(c, s.used_at);
   auto spans = static_cast<std::uint16_t>(s.spans.size());
-  bool has_losses = s.lost_entries > 0 || !s.lost.empty();
+  constexpr unsigned kLosses = 1, kService = 2;
+  unsigned extras =
+      (s.lost_entries > 0 || !s.lost.empty() ? kLosses : 0) | (s.service ? kService : 0);
   c.number(spans);
-  code_flag(c, has_losses);
+  code_enum(c, extras, 4);
   constexpr unsigned kSchedule = 1, kIndex = 2, kCreator = 4, kRules = 8, kIndexCreator = 16,
                      kSubjects = 32, kErased = 64, kJobIds = 128;
   unsigned parts = (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) |
@@ -301,7 +303,11 @@ void code(C& c, R& r) {
     code_name(c, name, kFollowerNameBytesMax);
     c.number(position);
   });
-  if (has_losses) code_losses(c, s);
+  if ((extras & kLosses) != 0) code_losses(c, s);
+  if constexpr (C::kReads) {
+    if ((extras & kService) != 0) s.service.emplace();
+  }
+  if (s.service) code(c, *s.service);
   if ((parts & kSchedule) != 0) code_schedule(c, s);
   if ((parts & kIndex) != 0) code(c, s.index);
   if ((parts & kRules) != 0) code_rules(c, s);

@@ -5,9 +5,11 @@
 // before `next` is held, returned or done.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "consensus/machine/service_items.h"
 #include "consensus/machine/stream_tables.h"
 
 namespace ringroad::machine {
@@ -119,6 +121,7 @@ struct Stream {
   // From level 8 on.
   std::vector<PositionRange> job_ids;  // of its submitters' jobs; the latest submitter is the last
   std::uint64_t unstored_jobs = 0;     // follows from `held`
+  std::optional<ServiceRecord> service;
 
   IndexState index;
   std::uint32_t creator = 0;  // the stamp of that program (shares.h), from level 6 on

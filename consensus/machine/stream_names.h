@@ -8,8 +8,8 @@
 namespace ringroad::machine {
 
 // By dist_agent_stream_t, and then staged pieces, a submitter's results, those kept for an agent,
-// those of a queue, and the ordered log.
-inline constexpr std::string_view kStreamLetters = "tqidsrkeo";
+// those of a queue, the ordered log, and a replicated service.
+inline constexpr std::string_view kStreamLetters = "tqidsrkeov";
 inline constexpr std::string_view kOrderedLogStream = "o/log";
 
 constexpr bool is_inbox_name(std::string_view stream) { return stream.starts_with("i/"); }
@@ -41,9 +41,9 @@ inline std::string bucket_key_of(std::string_view subject) {
 // "topic news"
 inline std::string stream_words(std::string_view stream) {
   constexpr std::array kWords = {
-      "topic ",      "queue ",       "the inbox of ",   "the dead letters of ",
-      "the pieces ", "the results ", "the results of ", "the results of queue ",
-      "the ordered "};
+      "topic ",       "queue ",       "the inbox of ",   "the dead letters of ",
+      "the pieces ",  "the results ", "the results of ", "the results of queue ",
+      "the ordered ", "service "};
   const bool has_kind = stream.size() > 1 && stream[1] == '/';
   const std::size_t kind = has_kind ? kStreamLetters.find(stream[0]) : kWords.size();
   if (kind >= kWords.size()) return std::string("stream ").append(stream);

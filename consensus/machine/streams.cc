@@ -160,10 +160,14 @@ void Streams::set_rules(const Rules& rules) {
 
 // A member also needs 2 KiB for each file of 4 MiB.
 Streams::Sizes Streams::Sizes::of(const Stream& stream) {
+  const std::uint64_t service_bytes =
+      stream.service
+          ? stream.service->clients.size() * 16 + stream.service->status.replicas.size() * 1024
+          : 0;
   return {stream.followers.size(), stream.open_jobs(),
           std::bit_ceil(std::max(stream.spans.size(), kSpansMin)) * 80 +
               stream.workers.size() * 48 + (stream.lost.size() + stream.job_ids.size()) * 32 +
-              (stream.bytes >> 22) * 2048};
+              (stream.bytes >> 22) * 2048 + service_bytes};
 }
 
 void Streams::count(std::int64_t sign, HolderId holder, const Sizes& sizes) {
@@ -310,6 +314,7 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
       followers() + stream.followers.size() > tables_.shares.ceiling(kFollowersMax) ||
       !has_valid_spans(stream, clock) || !has_valid_jobs(stream, rules()) ||
       names_.contains(stream.id) || !has_valid_losses(stream) ||
+      (stream.service && (!rules().has_services || stream.keep.is_queue || stream.index.is_on)) ||
       (!rules().has_queue_settings && stream.rules != QueueRules{})) {
     return false;
   }
@@ -330,6 +335,12 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
 // ---- commands ----
 
 Answer Streams::execute(const Request& request, Index index, Nanos now, const Leases& leases) {
+  if (is_of_service(request.kind)) return execute_of_service(request, index, now, leases);
+  if (rules().has_services && text_in(request.key).starts_with(kServicePrefix) &&
+      request.kind != Kind::kRecordLoss && request.kind != Kind::kAcceptLosses &&
+      (request.kind != Kind::kRemoveStream || !request.end.empty())) {
+    return {.status = Status::kBadRequest};
+  }
   if (request.kind == Kind::kDeclare) return declare(request, index, now);
   if (request.kind == Kind::kIndex) return declare_index(request, index, now);
   if (request.kind == Kind::kSeek && request.has(kOfRange)) return subscribe(request);
@@ -387,7 +398,8 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
   }
   if (!request.end.empty()) return remove_follower(at, request.end, now);
   if (at->second.index.creator == Creator::kGateway) return rejected(Rejection::kOtherCreator);
-  remove(at);
+  if (at->second.service) drop_staged_snapshot(request.key);
+  remove(map_.find(request.key));
   return {};
 }
 

@@ -4,7 +4,7 @@
 //
 // Files: streams.cc (commands), streams_followers.cc, streams_jobs.cc (jobs, and the rows of level
 // 4), streams_results.cc (results and dead letters), streams_index.cc (subjects and groups),
-// streams_clock.cc (timers), streams_tasks.cc, routes.cc.
+// streams_clock.cc (timers), streams_tasks.cc, streams_services.cc, routes.cc.
 #pragma once
 
 #include <optional>
@@ -255,6 +255,17 @@ class Streams {
   void expire_index_rows(Nanos now, const Leases& leases);
   StreamId check_due(std::pair<Nanos, Blob> after, Nanos until, Nanos now, const Leases& leases);
   void check_stream(const Blob& name, Nanos now, const Leases& leases);
+
+  // streams_services.cc
+  Answer execute_of_service(const Request& request, Index index, Nanos now, const Leases& leases);
+  Answer submit(Stream& stream, Bytes payload, Nanos now, const Leases& leases);
+  void append_to_service(Stream& stream, ServiceEntry entry, std::uint64_t pieces_bytes, Nanos now);
+  Answer report_replica(Stream& stream, const Request& request);
+  void drop_staged_snapshot(Bytes name);
+  Answer begin_snapshot(Map::Iterator at, const Request& request, Index index, Nanos now);
+  Answer store_snapshot(Map::Iterator at, const Request& request, Nanos now);
+  Answer publish_outputs(const Request& request, std::uint64_t published, Nanos now);
+  void check_service(Map::Iterator at, Nanos now, const Leases& leases);
 
   // streams_tasks.cc
   Answer erase_entries(Stream& stream, const Request& request, Nanos now);

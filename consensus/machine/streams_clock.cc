@@ -55,6 +55,7 @@ void Streams::check_stream(const Blob& name, Nanos now, const Leases& leases) {
   const auto at = map_.find(name);
   if (at == map_.end()) return;  // it has gone with its owner's entry
   const Stream& old = at->second;
+  if (old.service) return check_service(at, now, leases);
   const bool is_indexed = old.is_indexed();
   if (old.lacks_credit()) {
     change(at, [&](Stream& queue) {

@@ -9,6 +9,7 @@
 #include "consensus/machine/answer.h"
 #include "consensus/machine/batch_items.h"
 #include "consensus/machine/index_items.h"
+#include "consensus/machine/service_items.h"
 #include "dataplane/base/gateway_name.h"
 #include "dataplane/base/text_bytes.h"
 
@@ -97,6 +98,25 @@ class Asker {
     return is_allowed;
   }
 
+  bool may_submit(const machine::Request& request) const {
+    const auto entry = machine::item_in<machine::ServiceEntry>(request.value);
+    const auto client = text_in(request.value.subspan(machine::ServiceEntry::kBytes));
+    const bool is_named = entry.kind == machine::ServiceEntry::Kind::kOpen && !client.empty();
+    return may(entry.is_of_client() ? Right::kCall : Right::kServe,
+               text_in(request.key).substr(2)) &&
+           (!is_named || permit_.may_be(client));
+  }
+
+  bool may_publish_outputs(const machine::Request& request) const {
+    bool is_allowed = may_use_stream(request);
+    machine::for_each_item<machine::OutputItem>(request.value, [&](const auto& output) {
+      const machine::Request publish{
+          .kind = Kind::kPublish, .key = output.topic, .value = output.entries};
+      return is_allowed = is_allowed && may_use_stream(publish) && may_sign_entries(publish);
+    });
+    return is_allowed;
+  }
+
   // A caller needs the job's id, also for the pieces of a large result.
   bool may_read_result(const machine::Request& request, std::string_view queue) const {
     const bool reads_pieces = request.kind == Kind::kReadStream && request.revision.value != 0;
@@ -129,6 +149,7 @@ class Asker {
     }
     if (stream == machine::kOrderedLogStream)
       return request.kind == Kind::kConfigure && may(Right::kPublish, kOrderedLogTopic);
+    if (kind == machine::kServicePrefix) return may(Right::kServe, name);
     if (kind == "k/") return may(Right::kServe, name);  // the results that are kept for an agent
     if (kind == machine::kEndedPrefix) return may_read_result(request, name);
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
@@ -210,6 +231,12 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
       return asker.may(Right::kPublish, kOrderedLogTopic);
     case Kind::kReadLog:
       return asker.may(Right::kFollow, kOrderedLogTopic);
+    case Kind::kSubmit:
+      return asker.may_submit(request);
+    case Kind::kPublishOutput:
+      return asker.may_publish_outputs(request);
+    case Kind::kListServices:  // as open as the list of streams
+      return true;
     case Kind::kListStreams:
     case Kind::kListQueues:
       return !reaches(request, "r/") && !reaches(request, machine::kStagedPrefix);

@@ -146,6 +146,7 @@ class RaftReplica final : public Replica {
   bool has_clock_backlog() const;
 
   // raft_time.cc
+  Nanos time_for_services() const override;
   bool awaits_downtime() const;
   void follow_downtime();
   void report_clock();

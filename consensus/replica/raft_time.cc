@@ -108,6 +108,33 @@ void RaftReplica::propose_clock_report(ClockReport purpose, Nanos wall_clock,
                .time = wall_clock});
 }
 
+// ---- the time of services ----
+
+// A service's time never goes back, so one wrong clock could stop it for years. This member's
+// clock therefore counts only while it is near that of the median member.
+Nanos RaftReplica::time_for_services() const {
+  constexpr Nanos kTolerance = seconds(1);
+  const machine::WallClocks& clocks = cluster().clocks;
+  Nanos time = std::clamp(config_.wall_clock(), Nanos{}, machine::kClockMax - Nanos{1});
+  std::array<Nanos, kNodesMax> offsets;
+  std::size_t count = 0;
+  for (const NodeId member : clocks.calibrated) offsets[count++] = clocks.offsets[member.value];
+  const auto known = std::span(offsets).first(count);
+  if (known.empty()) return time;
+  std::ranges::sort(known);
+  const Nanos median = known[(count - 1) / 2];
+  // The cluster's clock stands still while nothing can expire. Then only the offsets compare.
+  Nanos error;
+  if (now_ < time_.is_current_until) {
+    error = time - (machine_->state().clock + median);
+  } else if (clocks.calibrated.contains(self())) {
+    error = clocks.offsets[self().value] - median;
+  }
+  if (2 * count > all_members().count() && (error > kTolerance || error < Nanos{} - kTolerance))
+    time = time - error;
+  return std::clamp(time, Nanos{}, machine::kClockMax - Nanos{1});
+}
+
 // ---- planned restarts ----
 
 bool RaftReplica::is_announcing_restart() const {

@@ -234,6 +234,8 @@ class Replica {
   // Commands that add data wait meanwhile.
   virtual bool is_log_nearly_full() const { return false; }
   virtual bool keeps_streams() const { return false; }
+  // Since 1970, for an entry of a replicated service.
+  virtual Nanos time_for_services() const { return {}; }
   bool has_lost_files() const { return channel_.lost_files() != LostFiles::kNone; }
   // Requests for streams wait meanwhile. A leader raises the level at once (raft_levels.cc).
   bool awaits_level() const {

@@ -116,6 +116,10 @@ void Replica::hold(Request& waiting, machine::Request& request) {
       machine_->state().sessions.find(request.session) != nullptr) {
     programs_.own(request.session, program, now_);
   }
+  if (request.kind == machine::Kind::kSubmit) {
+    store_le(waiting.bytes().last(request.value.size()).data(),
+             static_cast<std::uint64_t>(time_for_services().count));
+  }
   const bool begins_hold =
       request.kind == machine::Kind::kOpenSession || request.kind == machine::Kind::kGrantLease;
   if (!begins_hold) return;

@@ -74,8 +74,11 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
     status = machine::Status::kBadRequest;
   }
   // It must not enter the log, where a late copy could follow the level's rise.
-  if (status == machine::Status::kOk && needs_batches(decoded) && !machine_->state().has_batches())
+  if (status == machine::Status::kOk &&
+      ((needs_batches(decoded) && !machine_->state().has_batches()) ||
+       (is_of_service(decoded.kind) && !machine_->rules().has_services))) {
     status = machine::Status::kUnsupported;
+  }
   const auto tell = [&](RegistryOutcome outcome, const machine::Answer& answer,
                         std::span<const std::byte> bytes = {}) {
     ++counts_.answers[static_cast<std::size_t>(outcome)];

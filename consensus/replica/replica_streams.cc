@@ -226,16 +226,21 @@ void Replica::answer_with_log_entries(RequestSlot slot, const stream::Read& read
 // takes its job's place. Other commands add next to nothing, and let a full cluster drain.
 std::optional<stream::Keeper::FullDisk> Replica::disk_without_space_for(
     const machine::Request& command) const {
-  const bool adds = machine::adds_entries(command.kind) || appends_to_log(command.kind);
+  // A service frees its disk by a snapshot, which needs its events published.
+  const bool is_output = command.kind == Kind::kPublishOutput;
+  const bool adds = machine::adds_entries(command.kind) || appends_to_log(command.kind) ||
+                    is_output ||
+                    (command.kind == Kind::kSubmit &&
+                     machine::item_in<machine::ServiceEntry>(command.value).is_of_client());
   if (!adds && command.kind != Kind::kReport && command.kind != Kind::kBuryJob) return std::nullopt;
   const auto full = keeper_.full_disk(now_);
   if (!full) return full;
   const std::string_view name = text_in(command.key);
   const bool has_reserve = full->free_bytes >= stream::kReserveBytes / 2;
-  const bool has_space = command.kind == Kind::kBuryJob || (adds && name.starts_with("d/"))
-                             ? has_disk_for_letters()
-                         : adds ? has_reserve && name.starts_with(machine::kStagedPrefix)
-                                : has_reserve || !machine_->state().streams.stores_result(command);
+  const bool has_space =
+      command.kind == Kind::kBuryJob || (adds && name.starts_with("d/")) ? has_disk_for_letters()
+      : adds ? has_reserve && (is_output || name.starts_with(machine::kStagedPrefix))
+             : has_reserve || !machine_->state().streams.stores_result(command);
   return has_space ? std::nullopt : full;
 }
 

@@ -131,7 +131,9 @@ inline bool is_stream_write(const machine::Request& request) {
   const bool settles = request.kind == machine::Kind::kSettle ||
                        request.kind == machine::Kind::kReport ||
                        request.kind == machine::Kind::kBuryJob;
-  return machine::adds_entries(request.kind) || (settles && request.value.size() > 32 << 10);
+  return machine::adds_entries(request.kind) || request.kind == machine::Kind::kSubmit ||
+         request.kind == machine::Kind::kPublishOutput ||
+         (settles && request.value.size() > 32 << 10);
 }
 
 class RequestTable {

@@ -249,6 +249,16 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
     return absl::StrCat("the cluster has ", streams.map().size(), " streams of at most ",
                         machine::kStreamsMax, "; fix: remove some of them");
   }
+  if (stream->service && request.kind == Kind::kPublishOutput) {
+    const std::uint64_t published = stream->service->status.events - request.position.value;
+    const machine::Bytes topic = machine::output_after(request.value, published).topic;
+    return machine::stream_words(text_in(topic)) + ": " +
+           describe_full(streams, {.kind = Kind::kPublish, .key = topic});
+  }
+  if (stream->service) {
+    return absl::StrCat("a service has ", machine::kServiceReplicasMax, " replicas and ",
+                        machine::kServiceClientsMax, " clients at most; fix: stop some of them");
+  }
   if (request.kind == Kind::kSeek) {
     return absl::StrCat("it has ", stream->followers.size(), " named followers of at most ",
                         machine::kStreamFollowersMax, ", and the cluster ", streams.followers(),

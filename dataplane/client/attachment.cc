@@ -49,10 +49,12 @@ dist_net_error_t Attachment::attach(const std::string& socket, const std::string
   socket_ = connect_to(*address, SOCK_SEQPACKET);
   if (!socket_.valid()) {
     if (errno == EMFILE || errno == ENFILE) return fail(DIST_NET_NO_MEMORY, kNoFiles);
-    const char* const hint =
-        errno == EACCES ? " (run as the node's user, or join the group that /host/group names)"
-                        : " (is ringroad-dataplane running?)";
-    return fail(DIST_NET_UNAVAILABLE, socket + ": " + std::strerror(errno) + hint);
+    const int error = errno;
+    const std::string text = socket + ": " + std::strerror(error);
+    if (error != EACCES)
+      return fail(DIST_NET_UNAVAILABLE, text + " (is ringroad-dataplane running?)");
+    return fail_without_access(
+        text + " (run as the node's user, or join the group that /host/group names)");
   }
   auto hello = host::make_message<host::Hello>();
   hello.version = host::kChannelVersion;

@@ -113,7 +113,7 @@ dist_agent_error_t dist_agent_open(const char* name, const dist_net_options_t* w
     const Nanos deadline = deadline_in(timeout_ms);
     const bool is_lazy = where != nullptr && (where->flags & DIST_AGENT_LAZY) != 0;
     ThreadedLine& line = line_of(*made->agent);
-    if (const auto error = line.start(where)) return error;
+    if (const auto error = line.start(where, deadline)) return error;
     const auto lock = line.lock();
     if (const auto error = made->agent->open(is_lazy, deadline)) return error;
     *agent = made.release();

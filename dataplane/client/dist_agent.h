@@ -71,7 +71,7 @@ typedef struct {
  * DIST_NET_TOOL. If they name no node, it is that of dist_net_init(), else the only one here. The
  * cluster takes the agent for gone when it has not heard of it for `lease_ms` (0: 3,000; at least
  * 100). A name that another agent has is waited for, as long as `timeout_ms` lasts. So a program
- * that was killed can start again at once. */
+ * that was killed can start again at once. Except by a tool, so is a node that is not running. */
 DIST_NET_API dist_agent_error_t dist_agent_open(const char* name, const dist_net_options_t* where,
                                                 uint32_t lease_ms, int64_t timeout_ms,
                                                 dist_agent_t** agent);

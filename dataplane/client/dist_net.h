@@ -103,7 +103,13 @@ typedef enum {
   DIST_NET_NO_SUCH_PROGRAM = -18, /* no program of that name accepts local channels */
   DIST_NET_NAME_TAKEN = -19,      /* another program on this node has that name */
   DIST_NET_DENIED = -20,          /* control's socket or /rights refuses this user */
-  DIST_NET_BAD_SIGNATURE = -21    /* not made by a node of this cluster for that data */
+  DIST_NET_BAD_SIGNATURE = -21,   /* not made by a node of this cluster for that data */
+  DIST_NET_NO_SUCH_SERVICE = -22, /* no replicated service has that name, or it was removed */
+  DIST_NET_REPLACED = -23,        /* a later client of the service has taken this one's name */
+  DIST_NET_DIVERGED = -24,        /* a majority of the service's replicas contradicts this one */
+  DIST_NET_STATE_LOST = -25,      /* the service no longer has what this client or replica needs */
+  DIST_NET_BAD_SNAPSHOT = -26,    /* this replica cannot load the service's snapshot */
+  DIST_NET_CALLBACK_FAILED = -27  /* a function of the replicated service has failed */
 } dist_net_error_t;
 
 /* The queue or limit that is full when a call would block. */

@@ -11,7 +11,7 @@
 #include "consensus/client/registry_words.h"
 #include "consensus/machine/record_keys.h"
 #include "dataplane/base/text_bytes.h"
-#include "dataplane/client/config_file.h"
+#include "dataplane/client/attaching.h"
 #include "dataplane/client/error.h"
 #include "dataplane/client/lease_keeper.h"
 #include "dataplane/client/registry.h"
@@ -161,17 +161,8 @@ extern "C" {
 
 dist_net_error_t dist_registry_open(const dist_net_options_t* options, dist_registry_t** registry) {
   if (registry == nullptr) return DIST_NET_INVALID_ARGUMENT;
-  dist_net_options_t own{};
-  if (options != nullptr) {
-    // Never the whole struct: a program's own may be shorter, and its flags are not for us.
-    own.config_file = options->config_file;
-    own.socket = options->socket;
-    own.node_id = options->node_id;
-  } else if (const auto* const named = ringroad::client::default_node()) {
-    own.socket = named->socket.c_str();
-  }
   dist_net_context_t* context = nullptr;
-  const dist_net_error_t error = dist_net_open(&own, &context);
+  const dist_net_error_t error = ringroad::client::attach_own(options, 0, {}, &context);
   if (error != DIST_NET_SUCCESS) return error;
   *registry = new (std::nothrow) dist_registry(context);
   if (*registry != nullptr) return DIST_NET_SUCCESS;

@@ -10,6 +10,7 @@ namespace {
 
 struct LastError {
   dist_net_error_details_t details{};
+  bool is_refused_access = false;
   char text[512] = "";   // given with the error, or empty
   char words[640] = "";  // what dist_net_last_error returned
 };
@@ -50,6 +51,7 @@ const char* reason_words(dist_net_reason_t reason) {
 dist_net_error_t fail(const dist_net_error_details_t& details) {
   LastError& last = last_error();
   last.details = details;
+  last.is_refused_access = false;
   last.text[0] = 0;
   return details.error;
 }
@@ -66,6 +68,14 @@ dist_net_error_t fail(dist_net_error_t error, const std::string& text) {
   last.text[size] = 0;
   return error;
 }
+
+dist_net_error_t fail_without_access(const std::string& text) {
+  fail(DIST_NET_UNAVAILABLE, text);
+  last_error().is_refused_access = true;
+  return DIST_NET_UNAVAILABLE;
+}
+
+bool was_refused_access() { return last_error().is_refused_access; }
 
 void note_accepted_nodes(std::uint64_t nodes) { accepted_nodes() = nodes; }
 

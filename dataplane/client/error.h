@@ -14,6 +14,10 @@ dist_net_error_t fail(dist_net_error_t error);
 dist_net_error_t fail(const dist_net_error_details_t& details);
 dist_net_error_t fail(dist_net_error_t error, const std::string& text);
 
+// As fail() with DIST_NET_UNAVAILABLE, for a socket that this user may not open.
+dist_net_error_t fail_without_access(const std::string& text);
+bool was_refused_access();
+
 // Records the nodes for this thread's dist_net_accepted_nodes().
 void note_accepted_nodes(std::uint64_t nodes);
 

@@ -6,7 +6,8 @@ client_json_lib = static_library('ringroad_client_json',
 # The library for programs, without what it shares with the dataplane. Control links this one, since
 # the library itself hides registry_transport.h.
 client_lib = static_library('ringroad_client',
-  'attachment.cc', 'balance_source.cc', 'base64.cc', 'context.cc', 'context_waits.cc',
+  'attaching.cc', 'attachment.cc', 'balance_source.cc', 'base64.cc', 'context.cc',
+  'context_waits.cc',
   'dist_net.cc', 'dist_registry.cc', 'embedding.cc', 'error.cc', 'fork.cc', 'lease_keeper.cc',
   'load_balancer.cc', 'local_channel.cc', 'log_reader.cc', 'names.cc', 'proposer.cc',
   'registry.cc', 'registry_transport.cc', 'transmit_admission.cc', 'transmit_half.cc',
@@ -20,6 +21,10 @@ agent_lib = static_library('ringroad_agent',
   link_with: agent_core_lib, cpp_args: request_arguments, include_directories: root_inc,
   dependencies: [base_dep, threads_dep], pic: true, gnu_symbol_visibility: 'hidden')
 
+service_lib = static_library('ringroad_service', 'dist_service.cc', 'service_port.cc',
+  link_with: service_core_lib, cpp_args: request_arguments, include_directories: root_inc,
+  dependencies: [base_dep, threads_dep], pic: true, gnu_symbol_visibility: 'hidden')
+
 # Sanitizers and coverage are found in the program that loads a library.
 is_instrumented = get_option('sanitize') != 'none' or get_option('fuzz')
 shared_library_options = is_instrumented ? ['b_lundef=false'] : []
@@ -31,7 +36,7 @@ runtime_arguments = is_instrumented ? [] : ['-static-libstdc++']
 client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket.cc',
   '../host/socket_path.cc', '../system/open_file.cc', '../system/unix_socket.cc',
   '../../consensus/machine/answer.cc', '../../consensus/machine/request.cc',
-  link_whole: [agent_lib, client_lib, client_json_lib],
+  link_whole: [agent_lib, client_lib, client_json_lib, service_lib],
   include_directories: root_inc, dependencies: [base_dep, threads_dep],
   override_options: shared_library_options,
   gnu_symbol_visibility: 'hidden',
@@ -39,13 +44,20 @@ client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket
               runtime_arguments],
   link_depends: 'exports.map', version: meson.project_version(), soversion: '0', install: true)
 client_dep = declare_dependency(link_with: client, include_directories: root_inc)
-install_headers('dist_net.h', 'dist_registry.h', 'load_balancer.h', 'service_discovery.h',
-  'dist_agent.h', 'ringroad.hpp', 'ringroad_jobs.hpp', 'ringroad_writes.hpp', subdir: 'ringroad')
+public_headers = ['dist_net.h', 'dist_registry.h', 'dist_service.h', 'load_balancer.h',
+  'service_discovery.h', 'dist_agent.h', 'ringroad.hpp', 'ringroad_data.hpp', 'ringroad_jobs.hpp',
+  'ringroad_keys.hpp', 'ringroad_messages.hpp', 'ringroad_result.hpp', 'ringroad_service.hpp',
+  'ringroad_writes.hpp']
+embedded_headers = ['dist_embedded.h', 'ringroad_embedded.hpp']
+install_headers(public_headers, subdir: 'ringroad')
+run_command('link_headers', meson.project_build_root(), meson.project_version(), public_headers,
+  embedded_headers, check: true)
+subdir('cmake')
 
-import('pkgconfig').generate(client, name: 'ringroad', filebase: 'ringroad', subdirs: ['ringroad'],
+import('pkgconfig').generate(client, name: 'ringroad', filebase: 'ringroad', subdirs: ['ringroad', '.'],
   description: 'Messages between the programs of a Ringroad cluster')
 
-# For projects that have this one as a subproject. Their own headers and those of the system come
-# first, since this folder has further ones.
+# For projects that have this one as a subproject.
 meson.override_dependency('ringroad', declare_dependency(link_with: client,
-  compile_args: '-idirafter' + meson.current_source_dir()))
+  compile_args: ['-I' + meson.project_build_root() / 'include/ringroad',
+                 '-I' + meson.project_build_root() / 'include']))

@@ -40,14 +40,10 @@
 #include <vector>
 
 #include "dist_agent.h"
+#include "ringroad_data.hpp"
 
 // The inline namespace keeps these symbols apart from the library's own.
 namespace ringroad::inline agents_v1 {
-
-using Duration = std::chrono::milliseconds;  // as a timeout, a negative one counts as zero
-using Time = std::chrono::sys_time<std::chrono::nanoseconds>;
-inline constexpr Duration kForever = Duration::max();
-inline constexpr Duration kDefaultTimeout = std::chrono::seconds(10);
 
 using Written = dist_agent_written_t;
 
@@ -67,26 +63,6 @@ class Error : public std::runtime_error {
   dist_agent_error_t code_;
   Written written_;
   std::uint64_t last_;
-};
-
-// Bytes to send: a view of a text, or of a contiguous range of bytes. It owns nothing.
-class Data {
- public:
-  Data() = default;
-  template <typename Text>
-    requires std::is_convertible_v<const Text&, std::string_view>
-  Data(const Text& text) : text_(text) {}
-  template <typename Range>
-    requires(!std::is_convertible_v<const Range&, std::string_view> &&
-             sizeof(*std::data(std::declval<const Range&>())) == 1)
-  Data(const Range& bytes)
-      : text_(reinterpret_cast<const char*>(std::data(bytes)), std::size(bytes)) {}
-
-  const char* data() const { return text_.data(); }
-  std::size_t size() const { return text_.size(); }
-
- private:
-  std::string_view text_;
 };
 
 namespace internal {
@@ -117,10 +93,6 @@ inline bool was_found(dist_agent_error_t error) {
 
 inline std::int64_t to_ms(Duration timeout) {
   return timeout == kForever ? -1 : std::max<std::int64_t>(timeout.count(), 0);
-}
-
-inline std::uint32_t to_short_ms(Duration time) {
-  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(time.count(), 0, UINT32_MAX));
 }
 
 inline std::uint64_t to_long_ms(Duration time) {

@@ -8,22 +8,17 @@
 #ifndef RINGROAD_WRITES_HPP
 #define RINGROAD_WRITES_HPP
 
-#include "dist_registry.h"
 #include "ringroad.hpp"
+#include "ringroad_keys.hpp"
 
 namespace ringroad::inline agents_v1 {
 
-// A write's own failure is in its report. All other failures throw std::runtime_error.
+// A write's own failure is in its report. All other failures throw NetError or RegistryError.
 class Writer {
  public:
   // As dist_registry_open().
-  explicit Writer(const dist_net_options_t& options) {
-    dist_registry_t* registry = nullptr;
-    if (dist_registry_open(&options, &registry) != DIST_NET_SUCCESS) {
-      throw std::runtime_error(dist_net_last_error());
-    }
-    registry_.reset(registry);
-  }
+  explicit Writer(const dist_net_options_t& options)
+      : registry_(internal::open_registry(options)) {}
 
   // Both return the write's token, counted from 1. Nothing: too many are unreported, so poll first.
   [[nodiscard]] std::optional<std::uint64_t> put(Data key, Data value,
@@ -64,17 +59,14 @@ class Writer {
   dist_registry_t* handle() const { return registry_.get(); }
 
  private:
-  static void check(dist_registry_error_t error) {
-    if (error != DIST_REGISTRY_OK) throw std::runtime_error(dist_registry_strerror(error));
-  }
+  void check(dist_registry_error_t error) const { internal::check_registry(handle(), error); }
   std::optional<std::uint64_t> token_of(dist_registry_error_t error) {
     if (error == DIST_REGISTRY_BUSY) return std::nullopt;
     check(error);
     return next_token_++;
   }
 
-  std::unique_ptr<dist_registry_t, void (*)(dist_registry_t*)> registry_{nullptr,
-                                                                         dist_registry_close};
+  internal::RegistryHandle registry_;
   std::vector<dist_registry_write_t> ended_;
   std::uint64_t next_token_ = 1;
 };

@@ -9,7 +9,9 @@ embedded = shared_library('ringroad-embedded', 'dist_embedded.cc',
               # Ahead of the static hwloc, whose code cannot go into a shared library.
               '-Wl,--no-as-needed,-l:libhwloc.so.15,--as-needed', runtime_arguments],
   link_depends: 'exports.map', version: meson.project_version(), soversion: '0', install: true)
-install_headers('../client/dist_embedded.h', subdir: 'ringroad')
+foreach header : embedded_headers
+  install_headers('../client' / header, subdir: 'ringroad')
+endforeach
 
 import('pkgconfig').generate(name: 'ringroad-embedded', requires: 'ringroad',
   libraries: ['-L${libdir}', '-lringroad-embedded'],

@@ -12,6 +12,7 @@ subdir('streams')
 subdir('histories')
 subdir('lifecycle')
 subdir('agents')
+subdir('services')
 
 # Each run is a program and its arguments. The suite sim has a few fixed seeds.
 direct_sim = [consensus_programs['consensus_sim'], '--mode', 'direct', '--from', '1001']

@@ -51,7 +51,7 @@ MAY_INCLUDE = {
     "dataplane/client": SYSTEM + ["dataplane/core/balance_choice.h",
                                   "dataplane/core/local_service.h", "dataplane/core/message.h",
                                   "dataplane/host", "consensus/agent", "consensus/client",
-                                  "consensus/machine"],
+                                  "consensus/machine", "consensus/service"],
     "dataplane/loop": SYSTEM + CONFIG + ["dataplane/host/spin.h"],
     "dataplane/node": SYSTEM + CONFIG + ["dataplane/aead", "dataplane/core", "dataplane/host",
                                          "dataplane/kernels", "dataplane/loop", "dataplane/net",
@@ -83,6 +83,8 @@ MAY_INCLUDE = {
                                  "dataplane/host/registry_protocol.h"],
     "consensus/agent": BASE + ["consensus/client", "consensus/machine",
                                "dataplane/client/dist_agent.h"],
+    "consensus/service": BASE + ["consensus/agent/formats.h", "consensus/client",
+                                 "consensus/machine", "dataplane/client/dist_service.h"],
     "consensus/forward": BASE + ["consensus/core/node_set.h", "dataplane/host/registry_protocol.h"],
     "consensus": ["dataplane", "drivers", "hugepages"],
     # Beacons carry addresses. The counts of consensus show whether it is well.
@@ -103,7 +105,7 @@ MAY_INCLUDE = {
 
 PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
         "consensus/byzantine", "consensus/client", "consensus/machine", "control/core",
-        "consensus/agent", "consensus/forward", "tools/ringroad-gateway/core"]
+        "consensus/agent", "consensus/forward", "consensus/service", "tools/ringroad-gateway/core"]
 
 # Kernels are pure but for intrinsics and ISA-L.
 WITHOUT_EAL = PURE + ["dataplane/aead", "dataplane/kernels", "dataplane/system", "dataplane/client",

@@ -132,7 +132,9 @@ INSTALLED = ("dataplane/client/dist_net.h", "dataplane/client/dist_registry.h",
              "dataplane/client/load_balancer.h", "dataplane/client/service_discovery.h",
              "dataplane/client/dist_agent.h", "dataplane/client/ringroad.hpp",
              "dataplane/client/dist_embedded.h", "dataplane/client/ringroad_writes.hpp",
-             "dataplane/client/ringroad_jobs.hpp")
+             "dataplane/client/ringroad_jobs.hpp", "dataplane/client/dist_service.h",
+             *(f"dataplane/client/ringroad_{name}.hpp"
+               for name in ("embedded", "keys", "messages", "result", "service")))
 
 
 def includes_from_root(tree):

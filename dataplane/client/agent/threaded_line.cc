@@ -8,6 +8,7 @@
 #include <condition_variable>
 #include <utility>
 
+#include "dataplane/client/attaching.h"
 #include "dataplane/client/attachment.h"
 #include "dataplane/client/registry_transport.h"
 #include "dataplane/client/signals_blocked.h"
@@ -40,15 +41,11 @@ class SleepingThread final : public Signal::Sleeper {
 
 // ---- start and end ----
 
-dist_agent_error_t ThreadedLine::start(const dist_net_options_t* where) {
-  dist_net_options_t options{};
-  if (where != nullptr) {
-    options.config_file = where->config_file;
-    options.socket = where->socket;
-    options.node_id = where->node_id;
-    options.flags = where->flags & (DIST_NET_TOOL | client::kLcoreFlags);
-  }
-  dist_net_error_t error = dist_net_open(&options, &context_);
+dist_agent_error_t ThreadedLine::start(const dist_net_options_t* where, Nanos deadline) {
+  // An operator should learn at once that the node is down.
+  const bool is_tool = where != nullptr && (where->flags & DIST_NET_TOOL) != 0;
+  dist_net_error_t error = client::attach_own(where, DIST_NET_TOOL | client::kLcoreFlags,
+                                              is_tool ? Nanos{} : deadline, &context_);
   if (error != DIST_NET_SUCCESS) return fail(DIST_AGENT_UNAVAILABLE, dist_net_last_error());
   std::uint32_t type = 0;
   do {

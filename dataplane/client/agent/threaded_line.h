@@ -24,7 +24,7 @@ class ThreadedLine final : public Line, private client::Forkable {
   ~ThreadedLine() override { dist_net_close(context_); }
 
   // Attaches, and starts the thread. Without the mutex, as is stop().
-  dist_agent_error_t start(const dist_net_options_t* where);
+  dist_agent_error_t start(const dist_net_options_t* where, Nanos deadline);
   // Afterwards no callback is called, and the attachment is closed.
   void stop();
 

@@ -31,7 +31,7 @@ def compile_examples(scene: harness.Scene, wanted: str = "") -> None:
     command = re.search(r"^cc hello\.c .*$", page, re.M)
     assert command, "the page does not say how to compile"
     build = os.path.abspath(scene.build)
-    scene.environment.update(PKG_CONFIG_PATH=os.path.join(build, "meson-uninstalled"),
+    scene.environment.update(PKG_CONFIG_PATH=os.path.join(build, "lib/pkgconfig"),
                              LD_LIBRARY_PATH=os.path.join(build, "dataplane/client"))  # fmt: skip
     for name, source in sources:
         if wanted not in ("", name):

@@ -2,7 +2,7 @@ client_node = executable('client-node', 'node.cc', dependencies: [delivery_dep, 
 # A sanitized library needs its runtime in the program too, which a user's compiler flags lack.
 if get_option('sanitize') == 'none' and not get_option('fuzz')
   test('client-programs', find_program('compile'),
-    args: [meson.project_build_root() / 'meson-uninstalled', meson.current_source_dir(),
+    args: [meson.project_build_root() / 'lib/pkgconfig', meson.current_source_dir(),
            meson.project_build_root() / 'dataplane/client', client_node.full_path(),
            meson.get_compiler('c').cmd_array()[-1], cxx.cmd_array()[-1]],
     depends: [client, client_node], suite: 'e2e', protocol: 'tap', timeout: 180)

@@ -1,7 +1,5 @@
 #include "tests/sim/agents/world.h"
 
-#include <cstring>
-
 namespace ringroad::agent {
 
 namespace {
@@ -23,11 +21,11 @@ class SimulatedLine final : public Line {
     run_timers(now());
     is_attached_ = world_.cluster.runs(own_node());
     if (is_attached_) {
-      take_replies();
+      link_.take_replies([this](Kind kind, const machine::Answer& answer) {
+        if (kind != Kind::kWatch || answer.count > 0) ++world_.answered[kind];
+      });
     } else {
-      in_flight_.clear();
-      client_.on_lost();
-      client_.on_unsent(DIST_REGISTRY_DISCONNECTED, now());
+      link_.lose();
     }
     for (const auto& [node, note] : std::exchange(notes_, {}))
       on_message(node, address().type, note);
@@ -45,11 +43,6 @@ class SimulatedLine final : public Line {
   bool is_halted = false;
 
  private:
-  struct InFlight {
-    host::RegistryRequestHeader header;
-    Kind kind;
-  };
-
   bool await(Signal&, Nanos deadline, const std::function<bool()>& is_over) override {
     return world_.run_until(is_over, deadline - now());
   }
@@ -91,72 +84,26 @@ class SimulatedLine final : public Line {
   }
 
   void send_requests() {
-    while (const auto request = client_.poll_request(now())) {
-      host::RegistryRequestHeader header{};
-      std::memcpy(&header, request->bytes.data(), sizeof header);
-      const Bytes body = request->bytes.subspan(sizeof header);
-      client_.on_sent(now());
+    while (const auto request = link_.next_request()) {
+      const auto& [header, body] = *request;
       if (header.verb == host::RegistryVerb::kAsk) ++world_.requests[static_cast<Kind>(body[1])];
       if (header.verb == host::RegistryVerb::kRights) {
-        if (body.empty()) reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
+        if (body.empty()) link_.reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
       } else if (header.verb == host::RegistryVerb::kCount) {
-        reply(header, host::RegistryOutcome::kDone, {});
+        link_.reply(header, host::RegistryOutcome::kDone, {});
       } else if (is_refused_by_drain(header, body)) {
-        reply(header, host::RegistryOutcome::kDraining, {});
-      } else if (const auto number = world_.cluster.submit(
-                     own_node(), {.bytes = body,
-                                  .consistency = consensus::Consistency{header.consistency},
-                                  .waits = (header.flags & host::kWaits) != 0,
-                                  .deadline = now() + milliseconds(header.patience_ms),
-                                  .program = program(),
-                                  .share = (header.flags & host::kGoesOn) != 0
-                                               ? consensus::Share::kAgents
-                                               : consensus::Share::kServices})) {
-        in_flight_[*number] = {header, static_cast<Kind>(body[1])};
+        link_.reply(header, host::RegistryOutcome::kDraining, {});
       } else {
-        reply(header, host::RegistryOutcome::kBusy, {});
+        link_.submit(own_node(), *request, program());
       }
     }
   }
 
-  void take_replies() {
-    std::erase_if(in_flight_, [this](const auto& one) {
-      auto told = world_.cluster.take_answer(one.first);
-      if (!told) return false;
-      if (told->outcome == host::RegistryOutcome::kDone && told->bytes.empty()) {
-        told->bytes.resize(machine::kAnswerHeaderBytes);
-        machine::AnswerWriter(told->bytes).finish(one.second.kind, told->answer);
-      }
-      if (one.second.kind != Kind::kWatch || told->answer.count > 0)
-        ++world_.answered[one.second.kind];
-      reply(one.second.header, told->outcome, told->bytes);
-      return true;
-    });
-  }
-
-  void reply(const host::RegistryRequestHeader& request, host::RegistryOutcome outcome,
-             Bytes body) {
-    const host::RegistryReplyHeader header{request.token, request.version, request.verb, outcome};
-    Buffer bytes;
-    append_bytes(std::as_bytes(std::span(&header, 1)), bytes);
-    append_bytes(body, bytes);
-    client_.on_reply(bytes, now());
-    while (const auto end = client_.poll_end()) on_end(*end);
-  }
-
   World& world_;
-  std::map<std::uint64_t, InFlight> in_flight_;
+  consensus::ClientLink link_{world_.cluster, client_, [this](const auto& end) { on_end(end); }};
   std::vector<std::pair<raft_node_id_t, Buffer>> notes_;
   std::vector<std::pair<std::uint64_t, dist_net_outcome_t>> outcomes_;
 };
-
-consensus::ReplicaCluster::Path random_path(std::uint64_t seed) {
-  Prng prng(seed);
-  const std::uint64_t microseconds_max = prng.below(4) == 0 ? 1'000 : 300'000;
-  return {.round_trip = microseconds(static_cast<std::int64_t>(5 + prng.below(microseconds_max))),
-          .bits_per_second = std::uint64_t{10'000'000} << prng.below(14),
-          .loss_ppm = prng.below(2) == 0 ? 0U : 10'000U};
-}
 
 World::World(std::uint64_t seed) : cluster(seed), prng(seed) { cluster.set_step(kStep); }
 
@@ -182,12 +129,7 @@ bool World::is_halted(Agent& agent) { return SimulatedLine::of(agent).is_halted;
 
 void World::set_paths(const consensus::ReplicaCluster::Path& path,
                       consensus::ReplicaConfig config) {
-  config.raft.follows_round_trips = true;
-  config.raft.read_mode = raft::ReadMode::kLease;
-  cluster.configure(config);
-  for (const std::uint16_t node : consensus::kNodes) cluster.kill(node);
-  cluster.set_all_paths(path);
-  for (const std::uint16_t node : consensus::kNodes) cluster.start(node);
+  restart_on_paths(cluster, path, std::move(config));
 }
 
 void World::step() {

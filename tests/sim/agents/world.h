@@ -7,14 +7,13 @@
 #include <list>
 
 #include "consensus/agent/agent.h"
-#include "tests/unit/stream/stream_cluster.h"
+#include "tests/sim/client_link.h"
 
 namespace ringroad::agent {
 
 class SimulatedLine;
 
-// Up to 300 ms, from 10 Mb/s on, with or without loss. A quarter of the paths are local.
-consensus::ReplicaCluster::Path random_path(std::uint64_t seed);
+using consensus::random_path;
 
 class World {
  public:

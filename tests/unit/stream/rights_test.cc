@@ -33,6 +33,36 @@ TEST(Rights, APatternNeedsARuleForAllThatItMatches) {
   EXPECT_FALSE(may(read_stream("t/prices.gold", 1), "user:bob"));
 }
 
+TEST(Rights, AServiceHasCallersAndReplicas) {
+  using EntryKind = ServiceEntry::Kind;
+  const auto may_submit = [](std::string_view stream, EntryKind kind, std::string_view name = "") {
+    std::vector<std::byte> entry;
+    append_item(ServiceEntry{.kind = kind}, entry);
+    entry.append_range(bytes_of(name));
+    return may({.kind = Kind::kSubmit, .key = bytes_of(stream), .value = entry});
+  };
+  EXPECT_TRUE(may_submit("v/printer", EntryKind::kCommands));
+  EXPECT_FALSE(may_submit("v/jobs.a", EntryKind::kCommands));
+  EXPECT_TRUE(may_submit("v/printer", EntryKind::kOpen, "jobs.gate"));
+  EXPECT_FALSE(may_submit("v/printer", EntryKind::kOpen, "other.gate"));
+  EXPECT_FALSE(may_submit("v/printer", EntryKind::kSnapshot));
+  EXPECT_TRUE(may_submit("v/jobs.a", EntryKind::kSnapshot));
+  for (const Kind kind : {Kind::kReadStream, Kind::kReportReplica, Kind::kBeginSnapshot,
+                          Kind::kStoreSnapshot, Kind::kRemoveStream, Kind::kPublishOutput}) {
+    EXPECT_TRUE(may({.kind = kind, .key = bytes_of("v/jobs.a")}));
+    EXPECT_FALSE(may({.kind = kind, .key = bytes_of("v/printer")}));
+  }
+  const auto may_publish = [](std::string_view topic, std::string_view sender) {
+    std::vector<std::byte> events, outputs;
+    agent::append_entry({.sender = bytes_of(sender)}, {}, {}, events);
+    append_item(OutputItem{bytes_of(topic), events}, outputs);
+    return may({.kind = Kind::kPublishOutput, .key = bytes_of("v/jobs.a"), .value = outputs});
+  };
+  EXPECT_TRUE(may_publish("t/news.a", "jobs.a"));
+  EXPECT_FALSE(may_publish("t/prices.a", "jobs.a"));
+  EXPECT_FALSE(may_publish("t/news.a", "printer"));
+}
+
 TEST(Rights, NamesServicesAndLeadersNeedTheRightToServe) {
   for (const std::string under : {"agents/name/", "agents/serves/", "leaders/"}) {
     EXPECT_TRUE(may(put_if_absent("ringroad/" + under + "jobs.a", ""))) << under;
