@@ -43,6 +43,7 @@ class Load:
     key: str = "per_s"  # of the result
     program: str = "commands_ordered"  # Ringroad's
     is_encrypted: bool = False  # on Ringroad's side
+    rate: int = 0  # commands a second, only for Ringroad; 0: as many as the window allows
 
 
 def _free_ports(count: int) -> list[int]:
@@ -110,7 +111,7 @@ def ringroad(context: Context, load: Load, seconds: float) -> Json:
         return _run_client(cluster, [
             program, "submit", "--address", configs[topologies.leader_of(cluster)], *common,
             "--window", load.window, "--warmup", WARMUP_SECONDS, "--seconds", seconds,
-            *user_programs.pid_options(_pids(cluster))], seconds)
+            *(("--rate", load.rate) if load.rate else ()), *user_programs.pid_options(_pids(cluster))], seconds)
 
 
 @functools.cache

@@ -84,6 +84,18 @@ def replicated(name: str, load: commands.Load, goal: float = 0) -> Figure:
         limit="two CPUs and one disk for all", note="two CPUs handicap Aeron's many threads")
 
 
+def paced_service(name: str, rate: int) -> Figure:
+    name = f"program.service.paced.{name}"
+    load = commands.Load(32, 16_384, "p50_ns", SERVICE, rate=rate)
+    return Figure(
+        name=name, unit="ns", higher_is_better=False, ours=commands.sampler(name, True, load),
+        baseline=commands.sampler(name, False, commands.Load(32, 1, "p50_ns")), needs_peer=False,
+        baseline_name="Aeron Cluster with one in flight, not encrypted",
+        medium=f"three members, udp ports on loopback, not encrypted; {rate:,} commands a second",
+        limit="two CPUs and one disk for all", note="p50 from when a command is due to its reply")
+
+
+SERVICE = "commands_service"
 FIGURES = [
     compared("udp.64B", stream(64), UDP, ZEROMQ),
     compared("udp.1024B", stream(1024), UDP, ZEROMQ),
@@ -116,4 +128,8 @@ FIGURES = [
     replicated("ordered.32B.encrypted", commands.Load(32, 16_384, is_encrypted=True)),
     replicated("ordered.trip", commands.Load(32, 1, "p50_ns"), 1.1),
     replicated("topic.32B", commands.Load(32, 16_384, program="commands_topic"), 2),
+    replicated("service.32B", commands.Load(32, 16_384, program=SERVICE), 2),
+    replicated("service.256B", commands.Load(256, 16_384, program=SERVICE), 1.5),
+    replicated("service.trip", commands.Load(32, 1, "p50_ns", SERVICE), 1),
+    paced_service("1K", 1000), paced_service("100K", 100_000),
 ]

@@ -90,6 +90,7 @@ std::vector<Method> service_methods();
 std::vector<Method> consensus_methods();
 std::vector<Method> registry_methods();
 std::vector<Method> stream_methods();
+std::vector<Method> replicated_methods();
 std::vector<Method> signature_methods();
 std::vector<Method> balance_methods();
 std::vector<Method> record_methods();

@@ -76,7 +76,7 @@ Methods::Methods(MethodParts parts) : parts_(std::move(parts)) {
        {status_methods(), member_methods(), link_methods(), network_methods(), config_methods(),
         capture_methods(), certificate_methods(), consensus_methods(), registry_methods(),
         signature_methods(), balance_methods(), service_methods(), stream_methods(),
-        trace_methods(), record_methods(), removal_methods()}) {
+        replicated_methods(), trace_methods(), record_methods(), removal_methods()}) {
     for (const Method& method : group) {
       RR_CHECK(parts_.interface.has_method(method.name));
       RR_CHECK(method.ask != nullptr ||

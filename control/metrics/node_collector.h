@@ -27,6 +27,7 @@ void add_agreement_families(const ConsensusCounts::Agreement& agreement, FamilyL
 void add_node_families(const NodeReport& report, FamilyList& families);
 void add_link_families(const NodeReport& report, FamilyList& families);
 void add_application_families(const host::ApplicationsReport& report, FamilyList& families);
+void add_service_families(const std::vector<ListedService>& services, FamilyList& families);
 void add_stream_families(const StreamFigures& figures, FamilyList& families);
 
 }  // namespace ringroad::control

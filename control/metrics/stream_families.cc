@@ -79,6 +79,7 @@ void add_stream_families(const StreamFigures& figures, FamilyList& families) {
     labels.emplace_back("follower", stream.slowest);
     families.add(true, labels);
   }
+  add_service_families(figures.services, families);
 }
 
 }  // namespace ringroad::control

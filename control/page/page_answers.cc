@@ -10,6 +10,7 @@
 #include "control/base/rethrow.h"
 #include "control/metrics/family_list.h"
 #include "control/rpc/inner_client.h"
+#include "control/streams/service_list.h"
 
 namespace ringroad::control {
 namespace {
@@ -134,6 +135,9 @@ asio::awaitable<void> PageAnswers::make() {
   }
   page["raft"] = raft_;
   page["streams"] = json_of_streams(streams_);
+  page["services"] = nlohmann::json::array();
+  for (const ListedService& service : streams_.services)
+    page["services"].push_back(json_of(service));
   page["events"] = log_.recent();
   text_ = text_of_page(page);
   page["events"] = nullptr;

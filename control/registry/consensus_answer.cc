@@ -12,7 +12,8 @@ namespace {
 constexpr std::chrono::milliseconds kGiveUpLookPause{20};
 
 RegistryCalls::Method find_consensus_method(const std::string& name) {
-  for (const auto& group : {consensus_methods(), registry_methods(), stream_methods()}) {
+  for (const auto& group :
+       {consensus_methods(), registry_methods(), stream_methods(), replicated_methods()}) {
     for (const Method& known : group) {
       if (known.name == name) return known.ask;
     }

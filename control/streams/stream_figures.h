@@ -33,13 +33,37 @@ struct ListedStream {
   bool has_jobs() const { return kind == StreamKind::kQueue || kind == StreamKind::kInbox; }
 };
 
+struct ListedReplica {
+  std::string name;  // like a stream's, and unique within its service
+  const char* state = "";
+  std::string problem;
+  std::uint64_t node = 0, version = 0, position = 0;
+  std::uint64_t lag = 0;  // entries of the log
+};
+
+struct ListedService {
+  struct Snapshot {
+    std::uint64_t log_position = 0;  // 0: there is none
+    std::uint64_t position = 0, bytes = 0, version = 0;
+    Nanos time;  // since 1970
+  };
+
+  std::string name;
+  std::uint64_t log_first = 0, log_last = 0, bytes = 0, clients = 0, events = 0, outvoted_total = 0;
+  Nanos commit_time;
+  bool has_difference = false;
+  Snapshot snapshot;
+  std::vector<ListedReplica> replicas = {};
+};
+
 struct StreamFigures {
   struct Sums {
     std::uint64_t streams = 0, bytes = 0, waiting = 0;
     std::uint64_t appended = 0;  // since the first look; it never falls
   };
   std::array<Sums, kStreamKindNames.size()> kinds;
-  std::vector<ListedStream> listed;  // by kind, and then by name
+  std::vector<ListedStream> listed;     // by kind, and then by name
+  std::vector<ListedService> services;  // the first kListedOfKindMax by name
 
   std::uint64_t count() const {
     std::uint64_t streams = 0;

@@ -26,13 +26,6 @@ StreamKind take_stream_kind(std::string_view& name) {
   return StreamKind::kResults;
 }
 
-// Only the library checks names, and Prometheus refuses a whole scrape for one that is no UTF-8.
-// No valid name has a space, so two names never become one.
-std::string shown_name(std::string_view name) {
-  if (agent::fault_of_name(name).empty()) return std::string(name);
-  return "hex " + absl::BytesToHexString({name.data(), name.size()});
-}
-
 auto weight_of(const ListedStream& stream) {
   return std::tuple(stream.untaken_for > Nanos{}, stream.waiting + stream.in_work, stream.bytes);
 }
@@ -42,6 +35,11 @@ bool matters_more(const ListedStream& a, const ListedStream& b) {
 }
 
 }  // namespace
+
+std::string shown_name(std::string_view name) {
+  if (agent::fault_of_name(name).empty()) return std::string(name);
+  return "hex " + absl::BytesToHexString({name.data(), name.size()});
+}
 
 void StreamTable::begin(Nanos now) {
   look_ = {};

@@ -13,6 +13,10 @@
 
 namespace ringroad::control {
 
+// Only the library checks names, and Prometheus refuses a whole scrape for one that is no UTF-8.
+// No valid name has a space, so two names never become one.
+std::string shown_name(std::string_view name);
+
 class StreamTable {
  public:
   // A look: begin(), add() for each stream, and finish(). One that is not finished has no effect.

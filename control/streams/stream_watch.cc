@@ -4,6 +4,7 @@
 
 #include "asio/co_spawn.hpp"
 #include "control/base/rethrow.h"
+#include "control/streams/service_list.h"
 
 namespace ringroad::control {
 namespace {
@@ -33,11 +34,20 @@ void StreamWatch::tick(const ConsensusCounts* consensus, Nanos now) {
 asio::awaitable<void> StreamWatch::look(std::uint64_t applied, Nanos now) {
   const bool is_copied = co_await copy_.update();
   StreamFigures figures;
+  bool has_services = false;
   if (is_copied && is_current_) {
     table_.begin(now);
-    copy_.for_each([this](const machine::StreamItem& item) { table_.add(item); });
+    copy_.for_each([&](const machine::StreamItem& item) {
+      table_.add(item);
+      has_services |= text_in(item.name).starts_with(machine::kServicePrefix);
+    });
     figures = table_.finish();
   }
+  const AskRegistry ask = [this](RegistryQuestion question) {
+    question.consistency = DIST_REGISTRY_STALE;
+    return link_.ask(question, kListPatience);
+  };
+  if (has_services) co_await list_services(ask, "", kListedOfKindMax, figures.services);
   // Delayed jobs count as waiting, though no worker can take them.
   for (ListedStream& stream : figures.listed) {
     if (stream.kind != StreamKind::kQueue || stream.untaken_for == Nanos{} || !is_current_)

@@ -39,6 +39,11 @@ void on_command(const void* command, size_t size) {
   check_message(command, size, scrambled(checked++));
 }
 
+void check_echo(const void* echo, size_t size, uint64_t number) {
+  if (size != options.size) die("an echo", "has the wrong size");
+  check_message(echo, 32, scrambled(number));
+}
+
 static _Noreturn void run_reader(void) {
   if (options.peer == 0 || options.peer > kMembers) die("--peer", "is 1 to 3");
   open_reader(&options);
@@ -69,12 +74,22 @@ static uint64_t count_done(uint64_t now) {
 static uint64_t step(void) {
   static alignas(64) char command[16384];
   static uint64_t started_ns[kWindowMax];
+  static uint64_t first_ns;
+  uint32_t wait_us = kWaitMs * 1000;
   for (const uint64_t now = now_ns(); submitted - acknowledged < options.window;) {
+    if (first_ns == 0) first_ns = now;
+    /* With a rate, a command's latency counts from when it was due. */
+    const uint64_t due =
+        options.rate == 0 ? now : first_ns + (uint64_t)((double)submitted * 1e9 / options.rate);
+    if (due > now) {
+      wait_us = (uint32_t)((due - now) / 1000);
+      break;
+    }
     write_message(command, options.size, scrambled(submitted));
     if (!submit_command(command, options.size)) break;
-    started_ns[submitted++ % kWindowMax] = now;
+    started_ns[submitted++ % kWindowMax] = due;
   }
-  const uint64_t end = acknowledged + poll_acknowledgements();
+  const uint64_t end = acknowledged + poll_acknowledgements(wait_us);
   const uint64_t now = now_ns();
   while (acknowledged < end) record_latency(now - started_ns[acknowledged++ % kWindowMax]);
   return count_done(now);

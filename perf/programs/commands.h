@@ -9,8 +9,10 @@ enum { kPerCallMax = 4096, kWaitMs = 100, kTimeoutMs = 30000 };
 void open_writer(const struct Options* options);
 /* Copies one command. False: there is no room for it now. */
 bool submit_command(const void* command, size_t size);
-/* Waits up to kWaitMs for acknowledgements. Returns how many have come. */
-size_t poll_acknowledgements(void);
+/* Waits up to that time for acknowledgements. Returns how many have come. */
+size_t poll_acknowledgements(uint32_t wait_us);
+/* Exits unless it begins like the command with that number, as EchoClient.java checks. */
+void check_echo(const void* echo, size_t size, uint64_t number);
 
 /* The reader begins with the log's first command. */
 void open_reader(const struct Options* options);

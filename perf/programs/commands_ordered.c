@@ -18,10 +18,10 @@ bool submit_command(const void* command, size_t size) {
   return true;
 }
 
-size_t poll_acknowledgements(void) {
+size_t poll_acknowledgements(uint32_t wait_us) {
   static dist_registry_write_t writes[kPerCallMax];
   uint32_t count = kPerCallMax;
-  must(dist_registry_poll_writes(registry, kWaitMs, writes, &count));
+  must(dist_registry_poll_writes(registry, wait_us / 1000, writes, &count));
   for (uint32_t i = 0; i < count; ++i) must(writes[i].error);
   return count;
 }

@@ -49,7 +49,8 @@ static void check_receipt(const dist_agent_message_t* receipt) {
   if (receipt->error != DIST_AGENT_OK) die("a post", dist_agent_strerror(receipt->error));
 }
 
-size_t poll_acknowledgements(void) { return take(check_receipt); }
+/* No paced row uses topics, so the wait stays take()'s. */
+size_t poll_acknowledgements(uint32_t /*wait_us*/) { return take(check_receipt); }
 
 void open_reader(const struct Options* options) {
   open_topic(options);

@@ -20,6 +20,7 @@ foreach name, parts : optional_peers + {
   'paced_puts': ['paced_puts.c', 'put_ringroad.c', client_dep],
   'commands_ordered': ['commands.c', 'commands_ordered.c', client_dep],
   'commands_topic': ['commands.c', 'commands_topic.c', client_dep],
+  'commands_service': ['commands.c', 'commands_service.c', client_dep],
   'put_etcd': ['puts.c', 'put_etcd.c', dependency('libnghttp2')],
 }
   user_programs += executable(name, 'load.c', parts[0], parts[1], c_args: load_args,

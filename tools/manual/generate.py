@@ -124,6 +124,15 @@ ADVICE = {
     "DIST_NET_NAME_TAKEN": (NO, "Choose another name for the program or the service."),
     "DIST_NET_DENIED": (NO, "Join the group that `/control/group` names, or see `/rights`."),
     "DIST_NET_BAD_SIGNATURE": (NO, "Do not trust the data."),
+    "DIST_NET_NO_SUCH_SERVICE": (NO, "Start a replica of it."),
+    "DIST_NET_REPLACED": (NO, "Give each running client a name of its own."),
+    "DIST_NET_DIVERGED": (NO, "Make the service [deterministic](services.md#determinism), and "
+                              "start the replica again."),
+    "DIST_NET_STATE_LOST": (NO, "Start the program again. A named client then learns which of its "
+                                "commands were applied."),
+    "DIST_NET_BAD_SNAPSHOT": (NO, "Upgrade the replica, or let `load` read all that `save` "
+                                  "writes."),
+    "DIST_NET_CALLBACK_FAILED": (NO, "Fix the function. All replicas fail at the same command."),
 
     "DIST_NET_REASON_RING": (YES, "Wait."),
     "DIST_NET_REASON_ARENA": (YES, "Commit or abandon claims, and wait. See "

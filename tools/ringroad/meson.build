@@ -24,10 +24,10 @@ cli_lib = static_library('ringroad_cli', mcp_sources,
   'doctor/limits.cc', 'doctor/machine.cc', 'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc',
   'doctor/sockets.cc', 'doctor/storage.cc', 'doctor/port_state.cc', 'commands/cluster_data.cc',
   'agents/job_results.cc', 'agents/queue_settings.cc', 'commands/help.cc', 'commands/program.cc',
-  'terminal/other_program.cc',
+  'terminal/other_program.cc', 'commands/replicated.cc',
   cpp_args: [coroutine_args, version_argument],
   override_options: cold_options, dependencies: cli_dependencies)
-cli_dep = declare_dependency(link_with: [cli_lib, agent_lib],
+cli_dep = declare_dependency(link_with: [cli_lib, agent_lib, service_lib],
   dependencies: cli_dependencies)
 
 ringroad_exe = executable('ringroad', 'main.cc', dependencies: cli_dep,

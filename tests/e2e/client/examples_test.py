@@ -13,6 +13,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..")]
+import cmake_project  # noqa: E402
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import programs, sockets  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-import-position
@@ -206,6 +207,15 @@ def test_each_configuration_of_the_manual_is_accepted(scene: harness.Scene) -> N
         for program in (programs.DATAPLANE, programs.CONTROL):
             run = scene.run(scene.program(program), "--check", "--config", scene.path("shown.json"))
             assert (run.code, run.err) == (0, []), text + run.tail()
+
+
+def test_the_cpp_headers_work_with_an_embedded_node(scene: harness.Scene) -> None:
+    with open(os.path.join(HERE, "headers.cc"), encoding="utf-8") as file:
+        built = cmake_project.build(scene.path("project"), {"headers": file.read()}, scene.build,
+                                    "target_link_libraries(headers ringroad::embedded)\n")
+    config = scene.config(1, [], ports=[{"kind": "null"}], **scene.make_log(1, [1]))
+    run = scene.run(built["headers"], config, seconds=200)
+    assert run.code == 0, run.tail()
 
 
 if __name__ == "__main__":

@@ -8,8 +8,8 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
     depends: [client, client_node], suite: 'e2e', protocol: 'tap', timeout: 180)
   test('client-examples', find_program('examples_test.py'),
     args: ['--build', meson.project_build_root()],
-    depends: [client, dataplane_exe, control_exe, log_tool_exe, ringroad_exe], suite: 'e2e',
-    protocol: 'tap', timeout: 300)
+    depends: [client, embedded, dataplane_exe, control_exe, log_tool_exe, ringroad_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 300)
 endif
 embedded_program = executable('embedded', 'embedded.cc', link_with: embedded,
   dependencies: [base_dep, client_dep, threads_dep])

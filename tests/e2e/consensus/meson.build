@@ -26,6 +26,13 @@ test('faults', find_program('faults_test.py'),
   depends: [control_exe, dataplane_exe, fabric_exe, ringroad_exe, log_tool_exe,
             registry_history],
   suite: 'e2e', protocol: 'tap', timeout: 600)
+# A sanitized library needs its runtime in the program too, which a user's compiler flags lack.
+if get_option('sanitize') == 'none' and not get_option('fuzz')
+  test('replicated', find_program('replicated_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [client, control_exe, dataplane_exe, fabric_exe, ringroad_exe, log_tool_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 600)
+endif
 test('byzantine_cluster', find_program('byzantine_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [control_exe, dataplane_exe, fabric_exe, ringroad_exe, log_tool_exe, liar_exe, demo_exe,

@@ -45,6 +45,7 @@ DENIED = {
     "registry.range": {},
     "registry.read_all": {},
     "registry.watch": {"key": "", "prefix": True, "from_revision": 1},
+    **dict.fromkeys(("service.snapshot", "service.remove"), {"name": "book"}),
     "token.withdraw": {"id": "0"},
 }
 # The parameters of the other methods, where they need any. Node 9 does not exist.

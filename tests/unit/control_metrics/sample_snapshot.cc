@@ -200,6 +200,14 @@ void add_stream(StreamKind kind, const std::string& name, StreamFigures& figures
                       .untaken_for = seconds(710)};
   if (!stream.has_jobs() && kind != StreamKind::kResults) stream.slowest = "reader-of-" + name;
   figures.listed.push_back(stream);
+  figures.services = {{.name = "book",
+                       .bytes = 721,
+                       .clients = 722,
+                       .outvoted_total = 723,
+                       .commit_time = microseconds(724),
+                       .has_difference = true,
+                       .snapshot = {.position = 725, .time = seconds(726)},
+                       .replicas = {{.name = "book-1", .position = 727, .lag = 728}}}};
   figures.kinds[static_cast<std::size_t>(kind)] = {
       .streams = 711, .bytes = 712, .waiting = 713, .appended = 714};
 }

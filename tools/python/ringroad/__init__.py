@@ -16,6 +16,7 @@ arrivals.py     what comes from there: messages, replies and outcomes
 registry.py     keys and values that the cluster agrees on, with leases and watches
 balancing.py    chooses a node for a piece of work
 services.py     which services run in the cluster, and where
+service_client.py  submits commands to a replicated service
 errors.py       the exceptions
 library.py      libringroad by ctypes, for the others
 """
@@ -30,6 +31,7 @@ from ringroad.errors import (AgentError, Closed, Denied, Disconnected, Expired, 
 from ringroad.node import HIGH, LOW, NORMAL, Claim, Message, Node, Outcome
 from ringroad.registry import Event, Item, Lease, Registry, Write
 from ringroad.results import JobResult
+from ringroad.service_client import Reply, ServiceClient
 from ringroad.serving import Service
 from ringroad.sources import Change, DeadLetter, Done, Entry, Source
 from ringroad.writes import Written
@@ -39,6 +41,6 @@ __all__ = ["HIGH", "LOW", "NORMAL", "Agent", "AgentError", "AgentInfo", "AsyncAg
            "Expired", "Failed", "Full", "HistoryLost", "InvalidArgument", "Item", "JobInfo",
            "JobResult", "Lease", "Lost", "Message", "NameTaken", "NoReceiver", "Node",
            "NotConnected", "NotFound", "NotLast", "Outcome", "Pass", "Postpone", "Registry",
-           "RegistryError", "Reject", "Request", "Retry", "RingroadError", "Service", "Source",
-           "StreamInfo", "Term", "TimedOut", "TooLarge", "Topic", "Unavailable", "Undelivered",
-           "Unsupported", "WouldBlock", "Write", "Written"]
+           "RegistryError", "Reject", "Reply", "Request", "Retry", "RingroadError", "Service",
+           "ServiceClient", "Source", "StreamInfo", "Term", "TimedOut", "TooLarge", "Topic",
+           "Unavailable", "Undelivered", "Unsupported", "WouldBlock", "Write", "Written"]

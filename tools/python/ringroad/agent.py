@@ -47,7 +47,7 @@ class Agent(Queues):
     name     None: a random one
     node     its number. 0: that of `config` or `socket`, else $RINGROAD_NODE, else the only one
     lease    the cluster takes the agent for gone when it has not heard of it for so long
-    timeout  how long to wait for the cluster, and for a name that another agent has
+    timeout  how long to wait for the node, the cluster, and a name that another agent has
 
     `keys` is the cluster's registry. Handlers can use it until the agent has finished closing.
     """

@@ -1,5 +1,5 @@
 """libringroad by ctypes: structs and functions as dist_net.h, dist_registry.h, dist_agent.h,
-load_balancer.h and service_discovery.h declare them.
+dist_service.h, load_balancer.h and service_discovery.h declare them.
 
 ctypes releases the interpreter lock during each call.
 """
@@ -88,6 +88,10 @@ class RegistryEntry(ctypes.Structure):
 class RegistryWrite(ctypes.Structure):
     _fields_ = [("token", c_uint64), ("error", c_int), ("revision", c_uint64),
                 ("version", c_uint64), ("position", c_uint64)]
+
+
+class ServiceReply(ctypes.Structure):
+    _fields_ = [("number", c_uint64), ("error", c_int), ("data", c_void_p), ("size", c_size_t)]
 
 
 class BalancerRequest(ctypes.Structure):
@@ -197,9 +201,16 @@ FUNCTIONS: Functions = {
     "dist_net_disarm": (None, c_void_p),
     "dist_net_outcome_name": (c_char_p, c_int),
     "dist_net_reason_name": (c_char_p, c_int),
+    "dist_net_strerror": (c_char_p, c_int),
     "dist_net_last_error": (c_char_p,),
     "dist_net_error_details": (ErrorDetails,),
     "dist_net_accepted_nodes": (c_uint64,),
+    "dist_service_connect": (c_int, POINTER(Options), c_char_p, c_char_p, c_uint32, c_int64,
+                             POINTER(c_void_p)),
+    "dist_service_disconnect": (None, c_void_p),
+    "dist_service_last_number": (c_uint64, c_void_p),
+    "dist_service_submit": (c_int, c_void_p, c_char_p, c_size_t, POINTER(c_uint64)),
+    "dist_service_poll_replies": (c_int32, c_void_p, POINTER(ServiceReply), c_uint32, c_int64),
     "dist_registry_open": (c_int, POINTER(Options), POINTER(c_void_p)),
     "dist_registry_close": (None, c_void_p),
     "dist_registry_strerror": (c_char_p, c_int),

@@ -267,22 +267,32 @@ EntryPrinter::EntryPrinter(Session& session, const Given& given)
   }
 }
 
-std::string EntryPrinter::data_text(const Message& message) const {
-  if (is_hex_) return hex_of(message.text());
-  return session_.out.is_terminal() ? printable_lines(message.text()) : std::string(message.text());
+std::string EntryPrinter::data_text(std::string_view data) const {
+  if (is_hex_) return hex_of(data);
+  return session_.out.is_terminal() ? printable_lines(data) : std::string(data);
+}
+
+std::string EntryPrinter::line_of(std::uint64_t number, std::string_view reply) const {
+  if (!session_.is_json()) return cat(data_text(reply), is_raw_ ? "" : "\n");
+  const json line = {{"schema_version", 1},
+                     {"number", number},
+                     {"bytes", reply.size()},
+                     {"text", reply},
+                     {"hex", hex_of(reply)}};
+  return json_text(line) + "\n";
 }
 
 std::string EntryPrinter::line_of(const Message& message) const {
   if (session_.is_json()) return json_text(json_of(message)) + "\n";
   const auto kind = message.kind();
-  if (is_raw_ || kind == DIST_AGENT_PART) return data_text(message);
+  if (is_raw_ || kind == DIST_AGENT_PART) return data_text(message.text());
   std::string front;
   if (session_.settings.format == Format::kWide && kind != DIST_AGENT_REPLY) {
     front = cat(printable(message.name()), "  ",
                 message.position() == 0 ? "-" : cat(message.position()), "  ",
                 or_dash(printable(message.sender())), "  ");
   }
-  return cat(front, data_text(message), "\n");
+  return cat(front, data_text(message.text()), "\n");
 }
 
 bool EntryPrinter::hand_over(const Message& message, Deadline deadline) const {

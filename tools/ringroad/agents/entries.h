@@ -58,13 +58,15 @@ class EntryPrinter {
 
   // A part of a reply has no line's end behind it, except in JSON.
   std::string line_of(const Message& message) const;
+  // Of a replicated service's reply.
+  std::string line_of(std::uint64_t number, std::string_view reply) const;
   void print(const Message& message) const { session_.out.write(line_of(message)); }
   // Prints, and waits until a pipe's reader has taken all of it. False: it has left, or a signal or
   // the deadline has come first.
   [[nodiscard]] bool hand_over(const Message& message, Deadline deadline) const;
 
  private:
-  std::string data_text(const Message& message) const;
+  std::string data_text(std::string_view data) const;
 
   Session& session_;
   bool is_hex_, is_raw_, is_pipe_;

@@ -28,6 +28,7 @@ std::vector<Command> ping_commands();
 std::vector<Command> message_commands();
 std::vector<Command> registry_commands();
 std::vector<Command> service_commands();
+std::vector<Command> replicated_commands();
 std::vector<Command> backup_commands();
 std::vector<Command> cluster_data_commands();
 std::vector<Command> raft_commands();

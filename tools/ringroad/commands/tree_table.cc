@@ -80,7 +80,7 @@ Tree ringroad_tree() {
                 {"token", "The tokens that admit new machines."},
                 {"audit", "A node's audit log, and evidence against Byzantine members."},
                 {"registry", "The cluster's replicated key-value store."},
-                {"service", "The services that programs offer."},
+                {"service", "Registered services, and replicated ones."},
                 {"topic", "Topics, which deliver events to all their followers."},
                 {"queue", "Jobs that are kept until an agent acknowledges them."},
                 {"agent", "Named programs on all nodes."},
@@ -89,15 +89,16 @@ Tree ringroad_tree() {
                 {"completion", "Shell completion."}};
   tree.globals = global_options();
   for (const auto commands :
-       {program_commands,    cluster_commands,      node_commands,      drain_commands,
-        may_stop_commands,   token_commands,        port_commands,      link_commands,
-        app_commands,        config_commands,       authority_commands, certificate_commands,
-        join_commands,       audit_commands,        ping_commands,      message_commands,
-        registry_commands,   raft_commands,         raft_log_commands,  capture_commands,
-        trace_commands,      top_commands,          doctor_commands,    version_commands,
-        completion_commands, balance_commands,      service_commands,   topic_commands,
-        queue_commands,      job_commands,          agent_commands,     mcp_commands,
-        backup_commands,     cluster_data_commands, support_commands,   help_commands}) {
+       {program_commands,    cluster_commands, node_commands,         drain_commands,
+        may_stop_commands,   token_commands,   port_commands,         link_commands,
+        app_commands,        config_commands,  authority_commands,    certificate_commands,
+        join_commands,       audit_commands,   ping_commands,         message_commands,
+        registry_commands,   raft_commands,    raft_log_commands,     capture_commands,
+        trace_commands,      top_commands,     doctor_commands,       version_commands,
+        completion_commands, balance_commands, service_commands,      replicated_commands,
+        topic_commands,      queue_commands,   job_commands,          agent_commands,
+        mcp_commands,        backup_commands,  cluster_data_commands, support_commands,
+        help_commands}) {
     auto noun = commands();
     std::move(noun.begin(), noun.end(), std::back_inserter(tree.commands));
   }
