@@ -36,7 +36,7 @@ fuzz_targets = {
   'snapshot_reader': ['snapshot/fuzz_snapshot_reader.cc', 5000, [consensus_machine_dep]],
   'streams': ['stream/fuzz_streams.cc', 500,
     [consensus_replica_dep, memory_files_dep,
-     declare_dependency(link_with: [agent_formats_lib, attachment_lib])]],
+     declare_dependency(link_with: [agent_formats_lib, attachment_lib, service_core_lib])]],
   'tool_files': ['tools/fuzz_files.cc', 300, [cli_dep, log_tool_dep]],
   'mcp': ['tools/fuzz_mcp.cc', 2000, [cli_dep]],
   'tool_words': ['tools/fuzz_words.cc', 2000, [gen_dep, fabric_dep, cards_dep]],

@@ -3,6 +3,7 @@
 installed, run a cluster, and go. What is the user's stays until they are purged."""
 import glob
 import os
+import pathlib
 import re
 import shutil
 import sys
@@ -10,6 +11,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "deploy")]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
+import cmake_project
 import machines
 from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-import-position
 
@@ -145,6 +147,22 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     enabled = "/etc/systemd/system/ringroad.target.wants"
     in_root(scene, f"mkdir -p {enabled}; {APT} purge ringroad; test ! -e {enabled}; "
                    "test ! -e /etc/ringroad; test ! -e /var/lib/ringroad")
+
+
+def build_with_cmake(scene: harness.Scene, prefix: str) -> None:
+    """The README's service starts, and so has found the library. There is no node 9."""
+    counter = cmake_project.listing(pathlib.Path(harness.TREE, "README.md"), "cpp", "counter.cc")
+    counter = counter.replace("}});", "}, .timeout = std::chrono::milliseconds(1)});")
+    programs = cmake_project.build(scene.path("project"), {"counter": counter}, prefix)
+    started = scene.run(programs["counter"], "9")
+    assert "node 9" in started.tail(), started.tail()
+
+
+def test_cmake_finds_the_packages(scene: harness.Scene) -> None:
+    make_packages(scene)
+    for package in glob.glob(scene.path("packages/libringroad*.deb")):
+        succeed(scene, "dpkg-deb", "--extract", package, scene.path("unpacked"))
+    build_with_cmake(scene, scene.path("unpacked/usr"))
 
 
 def test_lintian_finds_no_error(scene: harness.Scene) -> None:

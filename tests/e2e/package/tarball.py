@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import sys
 
-from package_test import harness, succeed
+from package_test import build_with_cmake, harness, succeed
 
 Path = pathlib.Path
 TREE = Path(harness.TREE)
@@ -112,6 +112,14 @@ def test_it_runs_on_a_bare_debian_13(scene: harness.Scene) -> None:
     succeed(scene, "env", "-u", "TMPDIR", *NAMESPACES, f"{TREE}/tools/packaging/debian/make_root",
             "13", str(root), "--variant=essential", "--include=python3", seconds=900)
     assert "glibc 2.41" in use_in(scene, root)
+
+
+def test_cmake_finds_it(scene: harness.Scene) -> None:
+    top = Path(scene.path("top"))
+    unpack(scene, top)
+    prefix = succeed(scene, "env", "-u", "CMAKE_PREFIX_PATH", "bash", "-c",
+                     f'. "{top}/env"; echo "$CMAKE_PREFIX_PATH"')
+    build_with_cmake(scene, prefix.out[0])
 
 
 def test_each_library_is_the_archives_own_and_has_a_licence(scene: harness.Scene) -> None:

@@ -8,6 +8,7 @@
 #include "consensus/agent/note_rights.h"
 #include "consensus/machine/renewal_item.h"
 #include "consensus/replica/history_stamp.h"
+#include "consensus/service/state.h"
 #include "consensus/stream/peer_message.h"
 #include "consensus/stream/store.h"
 #include "dataplane/host/permits.h"
@@ -134,6 +135,74 @@ void idle_commands(Driven& driven, fuzz::Input& input) {
                                                .key = bytes_of("t/*"),
                                                .position = LogPosition{small(40)}}),
                                answer);
+}
+
+// Of level 8: what a service's replicas and clients ask for, some of it with a few bytes changed.
+void service_commands(Driven& driven, fuzz::Input& input) {
+  const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
+  driven.apply(raise_level(kLevelKnown.value));
+  for (unsigned count = small(24); count > 0; --count) {
+    const Stream* const stream = driven.machine().state().streams.find(bytes_of("v/a"));
+    const LeaseId lease{2U + small(2)};
+    const ServiceSnapshot snapshot{
+        .check = {small(8), small(2)}, .version = small(2), .events = small(2)};
+    OfStream made{{.kind = static_cast<Kind>(std::to_underlying(Kind::kSubmit) + small(5)),
+                   .key = bytes_of("v/a"),
+                   .lease = lease,
+                   .after = stream == nullptr ? 0 : stream->id.value}};
+    Request& request = made.request;
+    if (stream == nullptr || request.kind == Kind::kReportReplica) {
+      request.kind = Kind::kReportReplica;
+      append_item(ReplicaReport{.checks = {snapshot.check}, .saved = snapshot}, made.value);
+    } else if (request.kind == Kind::kSubmit) {
+      request = {.kind = Kind::kSubmit, .key = request.key};
+      append_item(ServiceEntry{.kind = static_cast<ServiceEntry::Kind>(small(5)), .lease = lease},
+                  made.value);
+    } else if (request.kind == Kind::kPublishOutput) {
+      if (small(2) == 0) driven.apply(declare("t/out", {.bytes_max = 1U << small(12)}));
+      const OfStream events = publish("t/out", std::vector(1 + small(3), entry_of("event")));
+      request.lease = kNoLease;
+      request.position = LogPosition{small(4)};
+      append_item(OutputItem{events.request.key, events.value}, made.value);
+    } else {
+      if (small(2) == 0) driven.apply(publish("s/a", {entry_of("piece")}));
+      request.end = bytes_of("s/a");
+      if (request.kind == Kind::kStoreSnapshot) append_item(snapshot, made.value);
+    }
+    auto bytes = encoded(made);
+    if (small(8) == 7) input.patch(bytes);
+    driven.apply(bytes);
+  }
+  (void)driven.ask({.kind = Kind::kListServices, .key = bytes_of("v/")}, 1000);
+}
+
+// The library's part of a service's snapshot. What loads can be saved and loaded again.
+void check_service_state(fuzz::Input& input) {
+  const auto saved = [](const service::State& state) {
+    std::vector<std::byte> bytes;
+    save(state, [&](Bytes part) { bytes.insert(bytes.end(), part.begin(), part.end()); });
+    return bytes;
+  };
+  const auto loads = [](service::State& state, Bytes bytes) {
+    return load(state, [&](std::span<std::byte> to) {
+      if (to.size() > bytes.size()) return false;
+      std::ranges::copy(bytes.first(to.size()), to.begin());
+      bytes = bytes.subspan(to.size());
+      return true;
+    });
+  };
+  service::State state, again;
+  service::ClientRecord& client = *state.clients.add(1, "a", 7);
+  state.clients.set_lease(client, LeaseId{2});
+  client.replies.append(bytes_of(std::string_view("\1\0\0\0r", 5)));
+  client.applied = 1;
+  state.clients.set_lease(*state.clients.add(2, "", 8), kNoLease);
+  state.timers.set(3, seconds(4));
+  auto bytes = saved(state);
+  RR_CHECK(loads(again, bytes));
+  input.patch(bytes);
+  if (!loads(state, bytes)) return;
+  RR_CHECK(loads(again, saved(state)) && saved(again) == saved(state));
 }
 
 void check_changed_snapshot(Driven& driven, fuzz::Input& input) {
@@ -347,6 +416,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (step == 's') check_changed_snapshot(driven, input);
     if (step == 'u') idle_commands(driven, input);
     if (step == 't') time_command(driven, input);
+    if (step == 'v') service_commands(driven, input);
+    if (step == 'w') check_service_state(input);
     if (step < 0x60) {
       driven.apply(raise_level(step % 16 == 15 ? 6 : 4));
       auto built = random_index_command(

@@ -31,7 +31,8 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
   absl::Status begin(const std::string& name, const dist_net_options_t& node) {
     line_.set_listener(*this);
     line_.never_doze();
-    if (line_.start(&node) != DIST_AGENT_OK) return absl::UnavailableError(agent::last_error());
+    if (line_.start(&node, Nanos{}) != DIST_AGENT_OK)
+      return absl::UnavailableError(agent::last_error());
     const auto lock = line_.lock();
     jetstream_ = std::make_unique<JetStream>(line_, static_cast<Outlet&>(*this), name);
     // If the cluster does not answer, the records come later.
