@@ -71,7 +71,9 @@ std::uint64_t decide_candidate(ServiceStatus& status) {
 
 std::uint64_t count_votes(ServiceStatus& status) {
   for (ServiceReplica& one : status.replicas) {
-    if (status.find(one.differs_from) == nullptr) one.differs_from = kNoLease;
+    // The one that is left may be the wrong one, so it does not get a majority by itself.
+    if (status.replicas.size() > 1 && status.find(one.differs_from) == nullptr)
+      one.differs_from = kNoLease;
     for (const ServiceCheck& check : one.report.checks) judge_at(status, one, check.position);
     judge_at(status, one, one.report.saved.position());
     judge_snapshot(status, one);

@@ -29,6 +29,7 @@ void BatchQueue::send_next(const machine::Request& request, Nanos now) {
   batch.tag = ++last_tag_;
   batch.place = port_.client().ask({.request = request}, batch.tag, now + kRequestTime);
   batch.sent_at = sent_at_ = now;
+  resume_at_ = {};
   ++in_flight_;
 }
 

@@ -202,12 +202,12 @@ void Client::on_replies(const Note& note, Bytes replies) {
 
 std::uint32_t Client::take_replies(std::span<dist_service_reply_t> replies) {
   answered_ = delivered_;
+  arrived_.pop_front(handed_.size());
   const std::size_t count = std::min<std::uint64_t>(replies.size(), received_ - delivered_);
   std::size_t bytes = 0;
   for (std::size_t i = 0; i < count; ++i)
     bytes += first_item_bytes(arrived_.items().subspan(bytes));
   handed_.assign_range(arrived_.items().first(bytes));
-  arrived_.pop_front(bytes);
   Bytes rest = handed_;
   for (dist_service_reply_t& reply : replies.first(count)) {
     const auto size = load_le<std::uint32_t>(rest.data());
@@ -220,6 +220,14 @@ std::uint32_t Client::take_replies(std::span<dist_service_reply_t> replies) {
     rest = rest.subspan(kSizeBytes + reply.size);
   }
   return static_cast<std::uint32_t>(count);
+}
+
+void Client::put_back(std::uint32_t count) {
+  delivered_ -= std::min<std::uint64_t>(count, delivered_ - answered_);
+  std::size_t bytes = 0;
+  for (std::uint64_t number = answered_; number < delivered_; ++number)
+    bytes += first_item_bytes(Bytes(handed_).subspan(bytes));
+  handed_.resize(bytes);
 }
 
 void Client::confirm_replies() {

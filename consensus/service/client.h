@@ -40,6 +40,8 @@ class Client final : Port::Listener {
   bool has_replies() const { return received_ > delivered_; }
   // The replies are valid until the next call, which also tells the service to forget them.
   std::uint32_t take_replies(std::span<dist_service_reply_t> replies);
+  // The next call takes the last `count` of those replies again.
+  void put_back(std::uint32_t count);
   // Tells the service now to forget the replies that were taken. is_idle() then follows.
   void confirm_replies();
   bool is_idle() const { return batches_.empty(); }
@@ -72,8 +74,8 @@ class Client final : Port::Listener {
 
   // Numbers of commands, in descending order, but for `stored_`.
   std::uint64_t submitted_ = 0, stored_ = 0, received_ = 0, delivered_ = 0, answered_ = 0;
-  Fifo<std::byte> arrived_;  // replies that are not in `handed_` yet
-  Buffer handed_;            // the program has views into it
+  Fifo<std::byte> arrived_;  // replies that are not confirmed
+  Buffer handed_;            // a copy of those that the program has views of
 
   // The replica that answered first. While there is none, all answer.
   LeaseId answerer_;

@@ -1,5 +1,6 @@
 // A replica's place in its service: it keeps a lease, sends its report, and reads the service's
-// status. Only the replica's own thread renews the lease, so one that hangs loses its place.
+// status. Outside save and load, only the replica's own thread renews the lease, so one that hangs
+// loses its place.
 #pragma once
 
 #include "consensus/service/port.h"

@@ -73,7 +73,7 @@ class Port {
   virtual bool send_note(Address to, Bytes note) = 0;
   // Until something may have arrived, the registry client is due, or `until`.
   virtual void wait(Nanos until) = 0;
-  // Renews this lease while the program lives, in place of an earlier one.
+  // Renews this lease while the program lives, in place of an earlier one. It may be none.
   virtual void hold_lease(LeaseId lease) = 0;
 
   RegistryClient& client() { return client_; }

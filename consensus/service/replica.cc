@@ -15,7 +15,9 @@ using Phase = machine::ReplicaReport::Phase;
 constexpr std::uint32_t kPagesInPoll = 4;
 // A snapshot is due after this much log, and never before the log is twice the last one's size.
 constexpr std::uint64_t kLogBytesForSnapshot = 64 << 20;
-constexpr Nanos kSnapshotRetryTime = seconds(1);
+// Before a snapshot that was not stored is made again. The pause doubles, since each try halts all
+// replicas.
+constexpr Nanos kSnapshotPauseMin = seconds(1), kSnapshotPauseMax = seconds(60);
 // Replicas compare their digests at the first entry of each such period.
 constexpr Nanos kCheckPeriod = seconds(1);
 constexpr Nanos kNotePause = milliseconds(1);
@@ -35,6 +37,7 @@ Replica::Replica(Port& port, Machine& machine, const std::string& service, const
         port_.send_requests();
         if (wait_until != Nanos{}) port_.wait(std::min(wait_until, next_deadline()));
         exchange();
+        port_.hold_lease(lease());
       }) {
   reply_.reserve(kSizeBytes + kDataBytesMax);
   note_.reserve(kMessageBytes);
@@ -236,6 +239,7 @@ void Replica::open_client(const ServiceEntry& entry, std::string_view name) {
 
 void Replica::end_client(ClientRecord& client) {
   call(&Machine::on_client_end, &client, client.applied);
+  client.ended_at = state_.position;
   state_.clients.set_lease(client, machine::kNoLease);
 }
 
@@ -384,12 +388,19 @@ bool Replica::send_replies(ClientRecord& client) {
 
 // ---- snapshots and timers ----
 
+// The user's save and load may compute for longer than a lease lasts.
+void Replica::enter(In where) {
+  in_ = where;
+  port_.hold_lease(where == In::kLibrary ? machine::kNoLease : lease());
+}
+
 void Replica::save_snapshot() {
+  const bool is_retry = membership_.service().status.snapshot.position() < state_.snapshot_position;
   state_.snapshot_position = state_.position;
   state_.snapshot_commands = state_.commands;
   state_.bytes_since_snapshot = 0;
   state_.is_snapshot_wished = false;
-  retry_snapshot_at_ = port_.now() + kSnapshotRetryTime;
+  retry_snapshot_at_ = port_.now() + snapshot_pause_;
   if (membership_.service().status.snapshot.position() > state_.position) return;
   machine::ReplicaReport& report = membership_.report();
   writer_.begin({.check = {state_.position, state_.digest},
@@ -398,7 +409,8 @@ void Replica::save_snapshot() {
                  .events = state_.events,
                  .time = state_.time},
                 state_.storer == lease());
-  in_ = In::kSave;
+  const Nanos began_at = port_.now();
+  enter(In::kSave);
   save(state_, [this](Bytes bytes) { writer_.write(bytes); });
   if (machine_.save()) {
     report.saved = writer_.finish();
@@ -406,7 +418,11 @@ void Replica::save_snapshot() {
   } else {
     port_.fail(DIST_NET_CALLBACK_FAILED, machine::stream_words(stream_) + ": save has failed");
   }
-  in_ = In::kLibrary;
+  enter(In::kLibrary);
+  snapshot_pause_ =
+      std::max({kSnapshotPauseMin, (port_.now() - began_at) * 4,
+                is_retry ? std::min(snapshot_pause_ * 2, kSnapshotPauseMax) : Nanos{}});
+  retry_snapshot_at_ = port_.now() + snapshot_pause_;
 }
 
 void Replica::load_snapshot() {
@@ -426,12 +442,12 @@ void Replica::load_snapshot() {
   const std::uint64_t position_before = state_.position;
   pending_.clear();
   is_intact_ = false;
-  in_ = In::kLoad;
+  enter(In::kLoad);
   reader_.begin(snapshot);
   const bool has_state =
       load(state_, [this](std::span<std::byte> to) { return reader_.read(to) == to.size(); });
   const bool is_done = has_state && machine_.load(snapshot.version);
-  in_ = In::kLibrary;
+  enter(In::kLibrary);
   reader_.finish();
   if (reader_.is_interrupted()) {
     state_.position = position_before;
@@ -454,10 +470,15 @@ void Replica::load_snapshot() {
 bool Replica::is_snapshot_due(Nanos now) const {
   const machine::ServiceStatus& status = membership_.service().status;
   const machine::ServiceSnapshot& stored = status.snapshot;
+  // A loading replica has to finish before its snapshot is cut.
+  const auto is_loading = [](const machine::ServiceReplica& one) {
+    return one.report.phase == Phase::kLoading;
+  };
   const bool is_wanted =
       state_.is_snapshot_wished ||
       state_.bytes_since_snapshot >= std::max(kLogBytesForSnapshot, 2 * stored.bytes) ||
-      (snapshot_every_ != 0 && state_.commands - state_.snapshot_commands >= snapshot_every_);
+      (snapshot_every_ != 0 && state_.commands - state_.snapshot_commands >= snapshot_every_ &&
+       std::ranges::none_of(status.replicas, is_loading));
   const bool is_settled = stored.position() == state_.snapshot_position;
   if (is_settled ? !is_wanted : now < retry_snapshot_at_) return false;
   const auto is_older = [this](const machine::ServiceReplica& one) {

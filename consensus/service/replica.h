@@ -83,6 +83,7 @@ class Replica final : Port::Listener {
   bool send_replies(ClientRecord& client);
 
   // ---- snapshots and timers ----
+  void enter(In where);
   void save_snapshot();
   void load_snapshot();
   bool is_snapshot_due(Nanos now) const;
@@ -121,7 +122,7 @@ class Replica final : Port::Listener {
   std::uint64_t appended_at_ = 0;  // the position of its own latest entry
   // The service's time less the port's, as far as entries have shown it.
   std::optional<Nanos> time_offset_;
-  Nanos retry_snapshot_at_;
+  Nanos retry_snapshot_at_, snapshot_pause_ = seconds(1);
 };
 
 }  // namespace ringroad::service

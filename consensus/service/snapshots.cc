@@ -49,13 +49,14 @@ void SnapshotWriter::end_piece() {
   hash_.add(piece_);
   ++pieces_;
   if (is_storing()) {
-    if (batches_.empty()) progress_at_ = port_.now();
     BatchQueue::Batch& batch = batches_.add(pieces_);
     batch.bytes.swap(piece_);
     batch.is_closed = true;
   }
   piece_.assign(kPieceHeadBytes, std::byte{});
   if (pieces_ % kPiecesBetweenPumps == 0) pump_({});
+  // Time that the user's save has spent is no stall.
+  progress_at_ = port_.now();
   while (batches_.bytes() >= kUnsentBytesMax) {
     pump_(progress_at_ + kStallTime);
     if (port_.error() != DIST_NET_SUCCESS || port_.now() >= progress_at_ + kStallTime) give_up();

@@ -2,8 +2,8 @@
 //
 //   head     format 8, position 8, commands 8, events 8, digest 8, time 8, storer 8, clients 8,
 //            timers 8
-//   client   number 8, id 8, first lease 8, lease 8, applied 8, answered 8, name size 8,
-//            replies' size 8, name, replies
+//   client   number 8, id 8, first lease 8, lease 8, end 8, applied 8, answered 8,
+//            name size 8, replies' size 8, name, replies
 //   timer    id 8, time 8
 #include "consensus/service/state.h"
 
@@ -55,9 +55,10 @@ bool load_replies(ClientRecord& client, std::uint64_t bytes, const ReadBytes& re
 
 bool load_client(Clients& clients, const ReadBytes& read) {
   std::uint64_t number = 0, id = 0, applied = 0, answered = 0, name_bytes = 0, replies_bytes = 0;
+  std::uint64_t ended_at = 0;
   LeaseId opened_by, lease;
-  if (!read_numbers(read, {&number, &id, &opened_by.value, &lease.value, &applied, &answered,
-                           &name_bytes, &replies_bytes}) ||
+  if (!read_numbers(read, {&number, &id, &opened_by.value, &lease.value, &ended_at, &applied,
+                           &answered, &name_bytes, &replies_bytes}) ||
       name_bytes > machine::kFollowerNameBytesMax) {
     return false;
   }
@@ -69,6 +70,7 @@ bool load_client(Clients& clients, const ReadBytes& read) {
   ClientRecord* const client = clients.add(number, name, id);
   if (client == nullptr) return false;
   client->opened_by = opened_by;
+  client->ended_at = ended_at;
   client->applied = applied;
   client->answered = client->sent = answered;
   if (!load_replies(*client, replies_bytes, read)) return false;
@@ -128,12 +130,12 @@ void Clients::set_lease(ClientRecord& client, LeaseId lease) {
   by_lease_.erase({std::exchange(client.lease, lease), client.number});
   if (lease != machine::kNoLease) {
     by_lease_.insert({lease, client.number});
-    ended_.erase(client.number);
+    ended_.erase({client.ended_at, client.number});
   } else if (client.name.empty()) {
-    ended_.insert(client.number);
+    ended_.insert({client.ended_at, client.number});
   }
   if (ended_.size() <= kEndedClientsMax) return;
-  by_id_.erase(by_number_.extract(*ended_.begin()).mapped().id);
+  by_id_.erase(by_number_.extract(ended_.begin()->second).mapped().id);
   ended_.erase(ended_.begin());
 }
 
@@ -171,8 +173,8 @@ void save(const State& state, const std::function<void(Bytes)>& write) {
                         state.clients.all().size(), state.timers.all().size()});
   for (const auto& [number, client] : state.clients.all()) {
     write_numbers(write,
-                  {number, client.id, client.opened_by.value, client.lease.value, client.applied,
-                   client.answered, client.name.size(), client.replies.size()});
+                  {number, client.id, client.opened_by.value, client.lease.value, client.ended_at,
+                   client.applied, client.answered, client.name.size(), client.replies.size()});
     write(bytes_in(client.name));
     write(client.replies.items());
   }

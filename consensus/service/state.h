@@ -18,8 +18,9 @@ namespace ringroad::service {
 struct ClientRecord {
   std::uint64_t number = 0;  // the position at which it first came
   std::string name;
-  std::uint64_t id = 0;      // of its present run
-  LeaseId opened_by, lease;  // that run's first one, and its latest; none: it has ended
+  std::uint64_t id = 0;        // of its present run
+  LeaseId opened_by, lease;    // that run's first one, and its latest; none: it has ended
+  std::uint64_t ended_at = 0;  // the position of its latest end
   std::uint64_t applied = 0, answered = 0;
   Fifo<std::byte> replies;  // those behind `answered`
 
@@ -48,7 +49,8 @@ class Clients {
   // Null: there are too many.
   ClientRecord* add(std::uint64_t number, std::string_view name, std::uint64_t id);
   void set_id(ClientRecord& client, std::uint64_t id);
-  // Without a lease it has ended. The oldest of the unnamed ones that have is then forgotten.
+  // Without a lease it has ended, at its `ended_at`. Past a limit, the unnamed one that ended first
+  // is then forgotten.
   void set_lease(ClientRecord& client, LeaseId lease);
   const std::map<std::uint64_t, ClientRecord>& all() const { return by_number_; }
 
@@ -57,7 +59,7 @@ class Clients {
   std::map<std::uint64_t, ClientRecord*> by_id_;
   std::map<std::string, ClientRecord*, std::less<>> by_name_;
   std::set<std::pair<LeaseId, std::uint64_t>> by_lease_;
-  std::set<std::uint64_t> ended_;  // without named ones
+  std::set<std::pair<std::uint64_t, std::uint64_t>> ended_;  // when and which; no named ones
 };
 
 class Timers {

@@ -180,6 +180,10 @@ int32_t dist_service_poll_replies(dist_service_client_t* client, dist_service_re
   });
 }
 
+void dist_service_put_back(dist_service_client_t* client, uint32_t count) {
+  if (client != nullptr) client->client->put_back(count);
+}
+
 int dist_service_event_fd(dist_service_client_t* client) {
   return client == nullptr ? -1 : client->port.event_fd();
 }

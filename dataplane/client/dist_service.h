@@ -76,6 +76,9 @@ typedef struct {
 DIST_NET_API int32_t dist_service_poll_replies(dist_service_client_t* client,
                                                dist_service_reply_t* replies, uint32_t count,
                                                int64_t timeout_us);
+/* Returns the last `count` replies of the latest poll unprocessed. The next poll gives them again,
+ * and so does a named client's next run. */
+DIST_NET_API void dist_service_put_back(dist_service_client_t* client, uint32_t count);
 
 /* For an event loop, as dist_registry_event_fd(). dist_service_arm() returns how many milliseconds
  * you may sleep; 0 if there is work already. Then call dist_service_disarm(), and poll. */

@@ -46,8 +46,8 @@ client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket
 client_dep = declare_dependency(link_with: client, include_directories: root_inc)
 public_headers = ['dist_net.h', 'dist_registry.h', 'dist_service.h', 'load_balancer.h',
   'service_discovery.h', 'dist_agent.h', 'ringroad.hpp', 'ringroad_data.hpp', 'ringroad_jobs.hpp',
-  'ringroad_keys.hpp', 'ringroad_messages.hpp', 'ringroad_result.hpp', 'ringroad_service.hpp',
-  'ringroad_writes.hpp']
+  'ringroad_keys.hpp', 'ringroad_messages.hpp', 'ringroad_posts.hpp', 'ringroad_result.hpp',
+  'ringroad_service.hpp', 'ringroad_writes.hpp']
 embedded_headers = ['dist_embedded.h', 'ringroad_embedded.hpp']
 install_headers(public_headers, subdir: 'ringroad')
 run_command('link_headers', meson.project_build_root(), meson.project_version(), public_headers,

@@ -228,16 +228,17 @@ class Client {
   // Returns their number. If it throws, the replies behind that one come with the next call.
   template <typename OnReply>
   Result<std::size_t> poll(OnReply&& on_reply, Timeout timeout = Duration::zero()) {
-    if (next_ == count_) {
-      const auto count = internal::counted(dist_service_poll_replies(
-          handle(), replies_->data(), kRepliesAtOnce, timeout.microseconds()));
-      next_ = 0;
-      count_ = *count;
-      if (!count) return count;
-    }
-    const std::size_t count = count_ - next_;
-    while (next_ < count_) on_reply(Reply{(*replies_)[next_++]});
-    return {{}, count};
+    auto count = internal::counted(dist_service_poll_replies(
+        handle(), replies_->data(), kRepliesAtOnce, timeout.microseconds()));
+    struct Unread {
+      ~Unread() {
+        if (count > 0) dist_service_put_back(client, static_cast<std::uint32_t>(count));
+      }
+      dist_service_client_t* client;
+      std::size_t count;
+    } unread{handle(), *count};
+    while (unread.count > 0) on_reply(Reply{(*replies_)[*count - unread.count--]});
+    return count;
   }
 
   // For the functions of dist_service.h for an event loop. The Client owns it.
@@ -248,7 +249,6 @@ class Client {
 
   internal::Owned<dist_service_client_t, dist_service_disconnect> client_;
   std::unique_ptr<Replies> replies_ = std::make_unique<Replies>();
-  std::size_t next_ = 0, count_ = 0;
 };
 
 }  // namespace ringroad::inline agents_v1

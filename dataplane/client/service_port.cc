@@ -34,7 +34,7 @@ dist_net_error_t ServicePort::open(const dist_net_options_t* node, bool is_clien
                         "/limits/message_bytes_max");
   }
   address_.node = static_cast<std::uint16_t>(info.node_id);
-  if (!is_client) return DIST_NET_SUCCESS;
+  if (!is_client) return start_keeper();
   dist_net_error_t error = DIST_NET_TYPE_TAKEN;
   while (error == DIST_NET_TYPE_TAKEN) {
     address_.type = kServiceClientTypeFirst + static_cast<std::uint32_t>(draw() >> 40);
@@ -50,7 +50,7 @@ dist_net_error_t ServicePort::start_keeper() {
   try {
     keeper_ = std::make_unique<LeaseKeeper>(std::unique_ptr<dist_registry_t>(registry));
   } catch (const std::system_error&) {
-    return client::fail(DIST_NET_NO_MEMORY, "no thread can be started for the client's lease");
+    return client::fail(DIST_NET_NO_MEMORY, "no thread can be started to renew a lease");
   }
   return DIST_NET_SUCCESS;
 }
@@ -149,8 +149,9 @@ void ServicePort::disarm() {
 }
 
 void ServicePort::hold_lease(service::LeaseId lease) {
+  if (lease == held_) return;
   keeper_->forget(std::exchange(held_, lease).value);
-  keeper_->keep(lease.value, service::kLeaseTime);
+  if (lease != machine::kNoLease) keeper_->keep(lease.value, service::kLeaseTime);
 }
 
 }  // namespace ringroad::client

@@ -19,7 +19,7 @@ class ServicePort final : public service::Port, Forkable {
   ServicePort() = default;
   ~ServicePort() override;
 
-  // Waits for the node until the deadline. Only a client gets notes, and has its lease held.
+  // Waits for the node until the deadline. Only a client gets notes.
   dist_net_error_t open(const dist_net_options_t* node, bool is_client, Nanos deadline);
   // Calls `is_done` after each event, until it is true. False: the time is over, or it has failed.
   bool drive(Nanos deadline, const std::function<bool()>& is_done,

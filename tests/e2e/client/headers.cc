@@ -4,6 +4,7 @@
 #include <ringroad/ringroad_embedded.hpp>
 #include <ringroad/ringroad_keys.hpp>
 #include <ringroad/ringroad_messages.hpp>
+#include <ringroad/ringroad_posts.hpp>
 #include <ringroad/ringroad_service.hpp>
 #include <ringroad/ringroad_writes.hpp>
 
@@ -74,6 +75,20 @@ void use_keys(const ringroad::NodeOptions& options) {
   }
 }
 
+void use_posts(const char* config) {
+  const ringroad::Agent agent("poster", {.config_file = config});
+  const ringroad::Poster poster(agent, "work", DIST_AGENT_QUEUE, 60s);
+  for (std::uint64_t token = 1; token <= 3; ++token)
+    expect(poster.post("job", token) == DIST_AGENT_OK);
+  ringroad::MessageBatch receipts(poster.receipts());
+  for (std::uint64_t token = 0; token < 3;) {
+    expect(receipts.read(60s) == DIST_AGENT_OK);
+    for (const auto* receipt : receipts.messages())
+      expect(receipt->error == DIST_AGENT_OK && receipt->id == ++token);
+  }
+  expect(receipts.read() == DIST_AGENT_TIMEOUT && receipts.messages().empty());
+}
+
 struct Sum : ringroad::StateMachine {
   void apply(const ringroad::Entry& command, ringroad::Context& context) override {
     if (command.text() == "poison") throw std::logic_error("poison");
@@ -123,6 +138,19 @@ void use_service(const ringroad::NodeOptions& options) {
   expect(rounds_without == 2 && allocations > 0);
   while (sum.timers == 0) replica.poll().check();
 
+  for (int i = 0; i < 3; ++i) client->submit(ringroad::to_bytes(std::uint64_t{1})).check();
+  while (replied < client->last_number()) {
+    replica.poll(100us).check();
+    try {
+      (void)client->poll([&](const ringroad::Reply& reply) {
+        expect(ringroad::from_bytes<std::uint64_t>(reply.bytes()) == ++replied);
+        throw std::logic_error("the others must not be lost");
+      });
+    } catch (const std::logic_error&) {
+      continue;
+    }
+  }
+
   expect(client->submit(std::string(DIST_SERVICE_BYTES_MAX + 1, ' ')).code() == DIST_NET_TOO_LARGE);
   client->submit("poison").check();
   try {
@@ -145,5 +173,6 @@ int main(int, char** argv) {
   const ringroad::EmbeddedNode node(argv[1], [](std::string_view) {});
   use_messages(node.options());
   use_keys(node.options());
+  use_posts(argv[1]);
   use_service(node.options());
 }

@@ -14,6 +14,7 @@ import faults
 import harness
 from cmake_project import PAGE, listing
 from consensus_test import Cluster
+from durability_test import restore_all
 from fault_cluster import FaultCluster
 
 NODES = (1, 2, 3)
@@ -189,10 +190,19 @@ def test_the_pages_commands_and_clients_do_what_they_say(scene):
     scene.start("counter", programs["counter"], 2)
     line = cluster.ask(3, "service", "submit", "counter", "a", "b", "-j").out[1]
     assert json.loads(line)["text"] == "2", line
+    position = cluster.json(1, "service", "snapshot", "book")["snapshot"]["log_position"]
+    harness.wait(lambda: status(cluster).get("log_first", 0) > position, 60, "the log's cut")
+    cluster.ask(1, "service", "submit", "book", "sell 3 200")
+    cluster.ask(2, "cluster", "backup", scene.path("backup"))
     stop(early)
-    harness.wait(lambda: "no replica runs" in cluster.ask(1, "service", "status", code=None).text(),
-                 60, "the replica's end")
-    cluster.ask(1, "service", "status", code=5)
+    book = early.out
+    restore_all(cluster, scene.path("backup"))
+    early = scene.start("book", programs["book"], 2)
+    assert cluster.ask(1, "service", "submit", "book", "what", "--timeout", 60).out
+    stop(early)
+    assert early.out == book and len(book) == 2004, early.tail()
+    harness.wait(lambda: not status(cluster)["replicas"], 60, "the replica's end")
+    assert "no replica runs" in cluster.ask(1, "service", "status", "book", code=5).text()
     cluster.ask(1, "service", "remove", "book")
     cluster.ask(1, "service", "status", "book", code=3)
 

@@ -211,6 +211,40 @@ TEST_F(Service, TwoReplicasThatDifferKeepTheLog) {
   EXPECT_EQ(world_.stream().first, 1U);
   EXPECT_EQ(replicas_[0]->error() | replicas_[1]->error(), DIST_NET_SUCCESS);
   EXPECT_LE(streams_under("p/"), 1U);
+
+  replicas_[1]->is_halted = true;
+  world_.run_for(seconds(20));
+  EXPECT_EQ(world_.stream().first, 1U) << "the one that is left may be wrong";
+  replicas_[0]->is_halted = true;
+  start(2);
+  await([&] { return world_.stream().first > 1; });
+}
+
+TEST_F(Service, ASaveMayComputeForLongerThanALease) {
+  start(1);
+  int saves = 0;
+  replicas_[0]->on_saved = [&] {
+    ++saves;
+    world_.run_for(seconds(20));
+  };
+  const LeaseId lease = replicas_[0]->replica.lease();
+  snapshot();
+  world_.run_for(seconds(5));
+  EXPECT_EQ(saves, 1);
+  EXPECT_EQ(replicas_[0]->replica.lease(), lease);
+}
+
+TEST(ServiceClients, TheOneThatEndedFirstIsForgottenFirst) {
+  Clients clients;
+  const auto end = [&clients](ClientRecord* client, std::uint64_t position) {
+    client->ended_at = position;
+    clients.set_lease(*client, machine::kNoLease);
+  };
+  ClientRecord* const oldest = clients.add(1, "", 1);
+  for (std::uint64_t id = 2; id < 2000; ++id) end(clients.add(id, "", id), id);
+  end(oldest, 2000);
+  EXPECT_NE(clients.find(1), nullptr);
+  EXPECT_EQ(clients.find(2), nullptr);
 }
 
 TEST_F(Service, SnapshotsHaveTheLowestVersionDuringAnUpgrade) {

@@ -56,12 +56,13 @@ void Program::wait(Nanos) {
 }
 
 void Program::step() {
-  if (is_halted || is_running_) return;
+  if (is_halted) return;
   const bool is_attached = world_.cluster.runs(address_.node);
   if (is_attached && held_ != machine::kNoLease && now() >= renew_at_) {
     renew_at_ = now() + kLeaseTime / 4;
     world_.cluster.ask(address_.node, {.kind = Kind::kKeepLease, .lease = held_});
   }
+  if (is_running_) return;
   if (is_attached && notes_.empty() && !link_.has_replies() &&
       now() < std::min(due_at(), client().next_deadline())) {
     return;

@@ -98,7 +98,10 @@ class ServiceClient(Renewed):
             return replies
 
     def call(self, command: Data, timeout: float | None = 10) -> bytes:
-        """Submits a command, and returns its reply. Earlier replies stay for replies()."""
+        """Submits a command, and returns its reply. Earlier replies stay for replies().
+
+        The service forgets those, so a named client's next run does not get them again.
+        """
         deadline = deadline_in(timeout)
         with self._lock:
             while not (number := self._submit_if_room(command)):

@@ -39,8 +39,7 @@ std::vector<std::string> service_problems(const json& service) {
   if (flag_of(service, "differs")) {
     problems.emplace_back(
         "replicas have different replies, events or snapshots, so the log is not cut; fix: make "
-        "the "
-        "service deterministic, and start again those that are stopped or wrong");
+        "the service deterministic, and start again those that are stopped or wrong");
   }
   for (const json& replica : list_of(service, "replicas")) {
     const std::string problem = text_of(replica, "problem");
