@@ -43,7 +43,7 @@ class Load:
     key: str = "per_s"  # of the result
     program: str = "commands_ordered"  # Ringroad's
     is_encrypted: bool = False  # on Ringroad's side
-    rate: int = 0  # commands a second, only for Ringroad; 0: as many as the window allows
+    rate: int = 0  # commands a second; 0: as many as the window allows
 
 
 def _free_ports(count: int) -> list[int]:
@@ -111,7 +111,8 @@ def ringroad(context: Context, load: Load, seconds: float) -> Json:
         return _run_client(cluster, [
             program, "submit", "--address", configs[topologies.leader_of(cluster)], *common,
             "--window", load.window, "--warmup", WARMUP_SECONDS, "--seconds", seconds,
-            *(("--rate", load.rate) if load.rate else ()), *user_programs.pid_options(_pids(cluster))], seconds)
+            *(("--rate", load.rate) if load.rate else ()),
+            *user_programs.pid_options(_pids(cluster))], seconds)
 
 
 @functools.cache
@@ -151,7 +152,7 @@ def aeron(context: Context, load: Load, seconds: float) -> Json:
             lambda: [index for index in ids if "leader" in members[index].out][:1], "a leader", 120)
         return _run_client(cluster, [
             *java, "EchoClient", f"{memory}/{leader}", counters, load.size, load.window,
-            JAVA_WARMUP_SECONDS, seconds, *_pids(cluster)], seconds)
+            JAVA_WARMUP_SECONDS, seconds, load.rate, *_pids(cluster)], seconds)
 
 
 def sampler(figure: str, is_ours: bool, load: Load) -> typing.Callable[[Context], float]:

@@ -89,8 +89,8 @@ def paced_service(name: str, rate: int) -> Figure:
     load = commands.Load(32, 16_384, "p50_ns", SERVICE, rate=rate)
     return Figure(
         name=name, unit="ns", higher_is_better=False, ours=commands.sampler(name, True, load),
-        baseline=commands.sampler(name, False, commands.Load(32, 1, "p50_ns")), needs_peer=False,
-        baseline_name="Aeron Cluster with one in flight, not encrypted",
+        baseline=commands.sampler(name, False, load), needs_peer=False,
+        baseline_name="Aeron Cluster, not encrypted",
         medium=f"three members, udp ports on loopback, not encrypted; {rate:,} commands a second",
         limit="two CPUs and one disk for all", note="p50 from when a command is due to its reply")
 

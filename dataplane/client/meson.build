@@ -54,7 +54,8 @@ run_command('link_headers', meson.project_build_root(), meson.project_version(),
   embedded_headers, check: true)
 subdir('cmake')
 
-import('pkgconfig').generate(client, name: 'ringroad', filebase: 'ringroad', subdirs: ['ringroad', '.'],
+import('pkgconfig').generate(client, name: 'ringroad', filebase: 'ringroad',
+  subdirs: ['ringroad', '.'],
   description: 'Messages between the programs of a Ringroad cluster')
 
 # For projects that have this one as a subproject.

@@ -1,7 +1,7 @@
 // Does the work of `submit` in commands.c for Aeron Cluster, and prints the same JSON keys.
 // It reaches the leader through shared memory. An echo acknowledges a command.
 //
-// usage: EchoClient DRIVER_DIRECTORY COUNTERS SIZE WINDOW WARMUP_SECONDS SECONDS PID...
+// usage: EchoClient DRIVER_DIRECTORY COUNTERS SIZE WINDOW WARMUP_SECONDS SECONDS RATE PID...
 
 import io.aeron.cluster.client.AeronCluster;
 import io.aeron.cluster.client.EgressListener;
@@ -32,6 +32,9 @@ final class EchoClient implements EgressListener {
   private long acknowledged;
   private long done;
   private long progressNs;
+  // With a rate, a command's latency counts from when it was due.
+  private long intervalNs;
+  private long dueNs;
 
   private EchoClient(String driver, String countersPath, int size) {
     counters = Commands.mapCounters(countersPath);
@@ -49,15 +52,21 @@ final class EchoClient implements EgressListener {
     Thread.setDefaultUncaughtExceptionHandler((thread, error) -> Commands.die(error));
     final var client = new EchoClient(arguments[0], arguments[1], Integer.parseInt(arguments[2]));
     final long[] pids = LongStream.concat(LongStream.of(ProcessHandle.current().pid()),
-        Arrays.stream(arguments).skip(6).mapToLong(Long::parseLong)).toArray();
+        Arrays.stream(arguments).skip(7).mapToLong(Long::parseLong)).toArray();
     client.measure(Integer.parseInt(arguments[3]), Double.parseDouble(arguments[4]),
-        Double.parseDouble(arguments[5]), pids);
+        Double.parseDouble(arguments[5]), Double.parseDouble(arguments[6]), pids);
     client.cluster.close();
   }
 
-  private void measure(int window, double warmupSeconds, double seconds, long[] pids) {
+  private void measure(int window, double warmupSeconds, double seconds, double perSecond,
+      long[] pids) {
     cpuNs(pids); // the first call loads classes
     runFor(warmupSeconds * 0.75, Math.max(window, WARMUP_WINDOW_MIN));
+    while (perSecond > 0 && done < submitted) {
+      step(0);
+    }
+    intervalNs = perSecond > 0 ? (long) (1e9 / perSecond) : 0;
+    dueNs = System.nanoTime();
     runFor(warmupSeconds * 0.25, window);
     Arrays.fill(latencies, 0);
     final long cpuBeforeNs = cpuNs(pids);
@@ -86,12 +95,13 @@ final class EchoClient implements EgressListener {
   private void step(int window) {
     final long before = submitted + acknowledged;
     final long nowNs = System.nanoTime();
-    while (submitted - acknowledged < window) {
+    while (submitted - acknowledged < window && (intervalNs == 0 || dueNs <= nowNs)) {
       Commands.write(command, command.capacity(), submitted);
       if (cluster.offer(command, 0, command.capacity()) < 0) {
         break;
       }
-      startedNs[(int) (submitted++ % WINDOW_MAX)] = nowNs;
+      startedNs[(int) (submitted++ % WINDOW_MAX)] = intervalNs == 0 ? nowNs : dueNs;
+      dueNs += intervalNs;
     }
     final long first = acknowledged;
     cluster.pollEgress();

@@ -134,7 +134,7 @@ INSTALLED = ("dataplane/client/dist_net.h", "dataplane/client/dist_registry.h",
              "dataplane/client/dist_embedded.h", "dataplane/client/ringroad_writes.hpp",
              "dataplane/client/ringroad_jobs.hpp", "dataplane/client/dist_service.h",
              *(f"dataplane/client/ringroad_{name}.hpp"
-               for name in ("embedded", "keys", "messages", "result", "service")))
+               for name in ("embedded", "keys", "messages", "posts", "result", "service")))
 
 
 def includes_from_root(tree):
@@ -318,7 +318,11 @@ def links_in_pages(tree):
     """Links in pages lead somewhere, to a heading too."""
     pages = {path for path in tree.paths if path.endswith(".md")}
     for path in sorted(pages):
+        in_listing = False
         for number, line in enumerate(tree.lines(path), 1):
+            in_listing ^= line.startswith("```")
+            if in_listing:
+                continue
             for target, heading in re.findall(r"\]\(([^)#\s]*)#?([^)\s]*)\)", line):
                 if re.match(r"\w+:", target):
                     continue

@@ -182,7 +182,7 @@ def test_the_pages_commands_and_clients_do_what_they_say(scene):
         assert len(scene.run(programs["buyer"]).out) == 1000
     scene.offer_python_client()
     said = scene.run(*scene.python(), "-c", listing(PAGE, "python"))
-    assert len(said.out) == 2 and all(line.startswith("b'order 20") for line in said.out), said.tail()
+    assert [line[:10] for line in said.out] == ["b'order 20"] * 2, said.tail()
 
     await_replicas(cluster, 1)
     shown = cluster.ask(3, "service", "status").text()

@@ -40,7 +40,8 @@ class ServiceClient(Renewed):
         self._library, self._pointer = load(), ctypes.c_void_p()
         self._polled = (ServiceReply * _REPLIES_AT_ONCE)()
         self._replies: collections.deque[Reply] = collections.deque()
-        where = options(count_of(node_of(node, config, socket), "node", 64, least=0), config, socket)
+        node_id = count_of(node_of(node, config, socket), "node", 64, least=0)
+        where = options(node_id, config, socket)
         arguments = (where, name_of(service), maybe_name_of(name),
                      count_of(window, "window", 65_536), timeout_ms(timeout) * 1000)
 
