@@ -21,6 +21,9 @@ namespace {
 // A program that never sleeps would not notice that its node was killed.
 constexpr Nanos kNodeCheckInterval = milliseconds(20);
 constexpr Nanos kRevokeTime = milliseconds(500);
+// While commands come at least this often, a wait spins for about the time of a commit.
+constexpr Nanos kBusyPause = milliseconds(5);
+constexpr std::uint32_t kBusySpinMicroseconds = 500;
 
 }  // namespace
 
@@ -130,10 +133,11 @@ bool ServicePort::send_note(service::Address to, service::Bytes note) {
 }
 
 void ServicePort::wait(Nanos until) {
-  const Nanos left = std::min(until, next_event()) - now();
+  const Nanos began = now(), left = std::min(until, next_event()) - began;
   if (left <= Nanos{}) return;
   if (!is_attached_) return std::this_thread::sleep_for(std::chrono::nanoseconds(left.count));
   (void)dist_net_wait(context_, left.count / 1'000 + 1);
+  dist_net_set_spin(context_, now() - began < kBusyPause ? kBusySpinMicroseconds : 0);
 }
 
 int ServicePort::arm(Nanos until) {
