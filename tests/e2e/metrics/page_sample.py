@@ -78,6 +78,9 @@ def sample(nodes=5):
                  "members": [{"node_id": node, "votes": True, "active": None, "match_index": None}
                              for node in range(1, min(nodes, 5) + 1)]},
         "streams": _streams(),
+        "services": [{"name": "book", "commit_seconds": 0.0006, "snapshot": {"position": 9_000},
+                      "replicas": [{"name": HOSTILE, "node_id": 2, "state": "running", "version": 1,
+                                    "position": 12_345, "lag_batches": 3}]}],
         "events": [{"time": 1_800_000_000 + second, "level": level, "message": message,
                     "fields": fields} for second, level, message, fields in (
                         (0, "info", "link up", {"node": 3, "name": "node-3"}),

@@ -107,6 +107,8 @@ def test_the_page_in_a_browser(scene):
         assert rows[0] == ["thumbnails", "queue", "340", "21 KiB", "6.9 min", "0/s", "0/s", "0",
                            "340", "none taken for 6.9 min"], rows  # fmt: skip
         assert [row[-1] for row in rows[1:]] == [f"slowest: {HOSTILE}", "", "", ""], rows
+        rows = browser.value(STREAM_ROWS.replace("#streams", "#services"))
+        assert rows == [["book", HOSTILE, "2", "running", "1", "12,345", "3", "9,000", "600 us"]]
         assert "5 of 1,204" in browser.value("document.getElementById('unlisted').innerText")
 
         assert not is_dark(browser)

@@ -155,20 +155,16 @@ def build_with_cmake(scene: harness.Scene, prefix: str) -> None:
     counter = counter.replace("}});", "}, .timeout = std::chrono::milliseconds(1)});")
     programs = cmake_project.build(scene.path("project"), {"counter": counter}, prefix)
     started = scene.run(programs["counter"], "9")
-    assert "node 9" in started.tail(), started.tail()
+    assert "node-9.sock" in started.tail(), started.tail()
 
 
-def test_cmake_finds_the_packages(scene: harness.Scene) -> None:
-    make_packages(scene)
-    for package in glob.glob(scene.path("packages/libringroad*.deb")):
-        succeed(scene, "dpkg-deb", "--extract", package, scene.path("unpacked"))
-    build_with_cmake(scene, scene.path("unpacked/usr"))
-
-
-def test_lintian_finds_no_error(scene: harness.Scene) -> None:
+def test_lintian_finds_no_error_and_cmake_finds_the_library(scene: harness.Scene) -> None:
     make_packages(scene)
     succeed(scene, "lintian", "--allow-root", "--fail-on", "error",
             *glob.glob(scene.path("packages/*.deb")), seconds=300)
+    for package in glob.glob(scene.path("packages/libringroad*.deb")):
+        succeed(scene, "dpkg-deb", "--extract", package, scene.path("unpacked"))
+    build_with_cmake(scene, scene.path("unpacked/usr"))
 
 
 def would_copy(scene: harness.Scene, deploy: str) -> str:

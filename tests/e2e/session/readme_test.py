@@ -116,7 +116,8 @@ def test_the_commands_of_each_section_are_known_to_this_test(_scene):
 
 def run_first_program(shell):
     with open(os.path.join(TREE, "README.md"), encoding="utf-8") as file:
-        shown = dict(re.findall(r"^```(\w*)\n(.*?)^```$", file.read(), re.M | re.S))
+        listings = re.findall(r"^```(\w*)\n(.*?)^```$", file.read(), re.M | re.S)
+    shown = dict(reversed(listings))  # the first of each language
     path = shell.scene.path("first.py")
     with open(path, "w", encoding="utf-8") as file:
         file.write(shown["python"])
