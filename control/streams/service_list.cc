@@ -56,34 +56,35 @@ ListedService listed_service(const machine::ServiceItem& item) {
 }
 
 nlohmann::json json_of(const ListedService& service) {
-  using Json = nlohmann::json;
-  Json replicas = Json::array();
+  nlohmann::json replicas = nlohmann::json::array();
   for (const ListedReplica& replica : service.replicas) {
-    replicas.push_back({{"name", replica.name},
-                        {"node_id", replica.node},
-                        {"state", replica.state},
-                        {"problem", replica.problem.empty() ? Json() : Json(replica.problem)},
-                        {"version", replica.version},
-                        {"position", replica.position},
-                        {"lag_batches", replica.lag}});
+    replicas.push_back(
+        {{"name", replica.name},
+         {"node_id", replica.node},
+         {"state", replica.state},
+         {"problem", replica.problem.empty() ? nlohmann::json() : nlohmann::json(replica.problem)},
+         {"version", replica.version},
+         {"position", replica.position},
+         {"lag_batches", replica.lag}});
   }
   const ListedService::Snapshot& stored = service.snapshot;
-  const Json snapshot = {{"position", stored.position},
-                         {"log_position", stored.log_position},
-                         {"version", stored.version},
-                         {"bytes", stored.bytes},
-                         {"unix_seconds", service_seconds(stored.time)}};
+  const nlohmann::json snapshot = {{"position", stored.position},
+                                   {"log_position", stored.log_position},
+                                   {"version", stored.version},
+                                   {"bytes", stored.bytes},
+                                   {"unix_seconds", service_seconds(stored.time)}};
   return {{"name", service.name},
           {"log_first", service.log_first},
           {"log_last", service.log_last},
           {"bytes", service.bytes},
           {"clients", service.clients},
           {"events", service.events},
-          {"commit_seconds",
-           service.commit_time == Nanos{} ? Json() : Json(service_seconds(service.commit_time))},
+          {"commit_seconds", service.commit_time == Nanos{}
+                                 ? nlohmann::json()
+                                 : nlohmann::json(service_seconds(service.commit_time))},
           {"differs", service.has_difference},
           {"stopped_replicas_total", service.outvoted_total},
-          {"snapshot", stored.log_position == 0 ? Json() : snapshot},
+          {"snapshot", stored.log_position == 0 ? nlohmann::json() : snapshot},
           {"replicas", std::move(replicas)}};
 }
 
