@@ -9,7 +9,8 @@
  * entries. So their functions must not read a clock, draw random numbers, or depend on addresses.
  *
  * Threads. A client or replica is an attachment of its own, and belongs to one thread at a time.
- * Neither makes progress between calls. A thread of the library only keeps a client's lease.
+ * Neither makes progress between calls. A thread of the library only keeps a client's lease, and
+ * a replica's during save and load.
  * In a child after fork(), calls return DIST_NET_DISCONNECTED.
  *
  * Errors are those of dist_net.h, and dist_net_last_error() has the cause and the fix. Both sides
@@ -116,7 +117,7 @@ typedef struct {
   uint32_t version; /* of the bytes that save writes */
   const char* name; /* for the status; NULL: the process's name and id */
   /* A snapshot is due after 64 MiB of log, or twice the last snapshot's size if that is more.
-   * Unless this is 0, it is also due after so many positions. */
+   * Unless this is 0, it is also due after so many positions, while no replica is loading. */
   uint64_t snapshot_every;
 } dist_service_machine_t;
 
