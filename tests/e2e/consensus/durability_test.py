@@ -223,7 +223,14 @@ def test_finished_jobs_wait_for_the_space_of_their_results(scene):
     ballast = pathlib.Path(scene.path("log-2/ballast"))
     with ballast.open("wb") as file:
         os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast.parent).free - (50 << 20))
-    wait(lambda: 'state="disk_full"} 1' in http(faulty.cluster, 2, "/metrics"), LONG, "a full disk")
+
+    def free_bytes():
+        lines = http(faulty.cluster, 2, "/metrics").splitlines()
+        return min(float(line.split()[-1]) for line in lines
+                   if line.startswith("dist_streams_disk_free_bytes"))
+
+    # The node may measure while the ballast grows. It stores results down to 64 MiB.
+    wait(lambda: 0 < free_bytes() < 64 << 20, LONG, "a full disk")
     agent(scene, 2).serve("work", window=64)(lambda job: job.data)
     wait(lambda: "finished jobs wait" in faulty.cluster.ask(
         1, "cluster", "status", code=None).text(), LONG, "status to say why")
