@@ -129,6 +129,7 @@ enum class RecordKind : std::uint8_t {
   kClose = 7,
   kHello = 8,
   kRun = 9,
+  kCredit = 10,
 };
 
 inline constexpr std::uint64_t kFeatureRuns = 1;     // reads records of kind run, as all peers do

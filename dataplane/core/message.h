@@ -62,6 +62,9 @@ inline constexpr std::uint8_t kMarkCancelled = 1;  // keeps its place in order, 
 inline constexpr std::uint8_t kMarkInLine = 2;
 inline constexpr std::uint8_t kMarkBeginsLine = 4;  // ... the oldest of that line
 
+// A sender's note about a flow's credit (dataplane/flow/credit.h). It is for no program.
+inline constexpr std::uint8_t kMarkNote = 8;
+
 // A message to be sent. The payload must stay readable and unchanged until on_outcome() has told
 // the owner the outcome, even if the program did not ask for one.
 struct OutboundMessage {
