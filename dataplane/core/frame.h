@@ -28,10 +28,7 @@
 //              Its frame may have messages and a second fragment, all of one priority and with
 //              consecutive sequences: the end of one message, whole ones, and the start of the
 //              next.
-//   outcome    kind prio outcome:u16  first sequence:u32  count:u32  program:u32
-//              `program` is 0, but in outcome 5 (returned): the index of the program that has no
-//              room. These messages are their senders' again. Only to a peer whose hello offered
-//              kFeatureReturns.
+//   outcome    kind prio outcome:u16  first sequence:u32  count:u32  zero:u32
 //   ack        kind range count:u8 stalled:u16  waited:u32  largest packet number:u64
 //              + one slot for each two ranges: {gap:u32 length:u32} twice. The first range ends at
 //              `largest` (gap 0); each next ends `gap` packets below the start of the one before.
@@ -50,6 +47,8 @@
 //              Messages that differ in nothing but their sequences, which are consecutive, and
 //              their payloads: `count` times `length` bytes. It ends no later than the frame's
 //              1,024th message.
+//   credit     kind prio ...  (four slots: see credit_record.h). Only with kExtensionCredit, and
+//              for priorities 1 to 7. A link carries it for its sink, and does not repeat it.
 //   hello      kind zero  protocol:u16  message bytes max:u32  message fragments max:u32
 //              frame bytes max:u32 (only in a frame of kind hello, which has this one record).
 //              `frame bytes max` is the longest frame that its sender takes, at least
@@ -64,8 +63,9 @@
 // Those 8 bits are used up. Further features are extensions, which an end offers in a ping of the
 // session: a bit for each one that it can read. The offer goes with each window record until one is
 // acknowledged, so an end has the offer before it may send a message. Unknown bits mean nothing.
-// Encryption protects the offer like any other record. A peer that does not offer
-// kExtensionFullFrames is too old, and is refused.
+// Messages and credit that overtake the offer are dropped like lost ones. Encryption protects the
+// offer like any other record. A peer that does not offer kExtensionFullFrames is too old, and is
+// refused.
 //
 // Each lane of a link has sessions, packet numbers, sequences and windows of its own, and its own
 // hellos. The hellos of lane 0 say how many lanes each end has (lanes_feature()), and the link has
@@ -85,9 +85,9 @@
 // encrypted, and changes nothing in the session. Who sees the wire can only hide a silent path, or
 // make one seem silent by dropping echoes.
 //
-// `flags` are marks in the low 4 bits (core/message.h). A message that is marked to go in a line
-// has the index of its sender above them, and stands in a record of its own. So does each one
-// behind it that goes to the same program, until the line ends (core/receiver_gates.h).
+// `flags` are 0 or one mark (core/message.h). A note (kMarkNote) is a message of at most
+// kNoteBytesMax for the peer's credit ledger. It needs kExtensionCredit and a priority from 1 to 7.
+// It has a message record of its own, and always ends as delivered.
 //
 // A cancelled message (kMarkCancelled) has length 0 and no payload. Its type field holds the
 // payload bytes that its sender charged to the peer's credit, so that both ends count the same.
@@ -132,9 +132,9 @@ enum class RecordKind : std::uint8_t {
   kCredit = 10,
 };
 
-inline constexpr std::uint64_t kFeatureRuns = 1;     // reads records of kind run, as all peers do
-inline constexpr std::uint64_t kFeatureWaits = 2;    // reads how long a packet may have waited
-inline constexpr std::uint64_t kFeatureReturns = 8;  // takes messages back
+inline constexpr std::uint64_t kFeatureRuns = 1;   // reads records of kind run, as all peers do
+inline constexpr std::uint64_t kFeatureWaits = 2;  // reads how long a packet may have waited
+// Feature 8 must stay unused: release 0.5.0 returns messages to a peer that offers it.
 inline constexpr std::uint64_t kFeatures = kFeatureRuns | kFeatureWaits;  // of every link
 inline constexpr unsigned kFeatureBits = 8;
 // The upper four of them count the lanes beside the first.
@@ -147,7 +147,9 @@ inline constexpr std::uint64_t kHelloNoSecret = 1;  // it has none yet
 
 inline constexpr std::uint64_t kExtensionFullFrames = 1;   // fragments beside messages, and padding
 inline constexpr std::uint64_t kExtensionDelayedAcks = 2;  // kFlagAckMayWait
-inline constexpr std::uint64_t kExtensions = kExtensionFullFrames | kExtensionDelayedAcks;
+inline constexpr std::uint64_t kExtensionCredit = 8;       // credit records and notes
+inline constexpr std::uint64_t kExtensions =
+    kExtensionFullFrames | kExtensionDelayedAcks | kExtensionCredit;
 // Frames of kind echo. Only an end that has two ports, and two endpoints of its peer, offers it.
 inline constexpr std::uint64_t kExtensionEchoes = 4;
 
@@ -181,6 +183,7 @@ inline constexpr std::size_t kHandshakeBytesMax = 448;
 inline constexpr std::size_t kFrameBytesMin = kFrameHeaderBytes + kRecordSlotBytes + kChecksumBytes;
 
 inline constexpr std::uint32_t kFrameFragmentsMax = 2;
+inline constexpr std::uint32_t kNoteBytesMax = 32;
 
 // Every node takes frames of this size. The largest acknowledgement fits, with room for more
 // records.

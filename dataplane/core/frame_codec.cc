@@ -107,15 +107,15 @@ FrameError check_header(std::span<const std::byte> frame, const FrameLimits& lim
 
 namespace {
 
-// Of a message that has not been cancelled.
-bool are_good_flags(std::uint16_t flags) {
-  const std::uint8_t marks = marks_of(flags);
-  return flags == 0 || marks == kMarkInLine || marks == (kMarkInLine | kMarkBeginsLine);
+bool may_have_credit(std::uint8_t priority, const FrameLimits& limits) {
+  return priority > 0 && priority < kPriorities && (limits.extensions & kExtensionCredit) != 0;
 }
 
 bool is_good_message(const MessageRecord& record, const FrameLimits& limits) {
   if (record.priority >= kPriorities || record.length > limits.message_bytes_max) return false;
-  return are_good_flags(record.flags) || (record.flags == kMarkCancelled && record.length == 0);
+  if (record.flags == kMarkNote)
+    return record.length <= kNoteBytesMax && may_have_credit(record.priority, limits);
+  return record.flags == 0 || (record.flags == kMarkCancelled && record.length == 0);
 }
 
 // Empty messages need no room in a frame, so their number has a bound of its own.
@@ -125,19 +125,16 @@ bool is_good_run(const RunRecord& record, const FrameLimits& limits, std::uint32
 }
 
 bool is_good_fragment(const FragmentRecord& record, const FrameLimits& limits) {
-  return record.message.priority < kPriorities && are_good_flags(record.message.flags) &&
+  return record.message.priority < kPriorities && record.message.flags == 0 &&
          record.message.length <= limits.message_bytes_max && record.length > 0 &&
          record.length <= record.message.length &&
          record.offset <= record.message.length - record.length && record.zero == 0;
 }
 
 bool is_good_outcome(const OutcomeRecord& record) {
-  const bool is_returned = record.outcome == kOutcomeReturned;
-  const bool is_told = is_returned ||
-                       record.outcome == static_cast<std::uint16_t>(Outcome::kDelivered) ||
+  const bool is_told = record.outcome == static_cast<std::uint16_t>(Outcome::kDelivered) ||
                        record.outcome == static_cast<std::uint16_t>(Outcome::kNoReceiver);
-  return is_told && record.priority < kPriorities && record.count > 0 &&
-         (is_returned ? record.program <= kProgramIndexMax : record.program == 0);
+  return is_told && record.priority < kPriorities && record.count > 0 && record.zero == 0;
 }
 
 bool is_good_hello(const HelloRecord& record) {
@@ -166,7 +163,7 @@ struct Succession {
 };
 
 [[gnu::hot]] RecordCheck check_control(const std::byte* at, std::size_t slots_left,
-                                       FrameShape& shape) {
+                                       const FrameLimits& limits, FrameShape& shape) {
   switch (static_cast<RecordKind>(*at)) {
     case RecordKind::kOutcome:
       shape.asks_ack = true;
@@ -180,6 +177,13 @@ struct Succession {
     case RecordKind::kWindow: {
       const auto record = load_record<WindowRecord>(at);
       return {record.priority < kPriorities && record.zero == 0 ? 1u : 0u};
+    }
+    case RecordKind::kCredit: {
+      shape.asks_ack = true;
+      const std::size_t slots = slots_of(at);
+      if (slots > slots_left || !may_have_credit(load_record<CreditRecord>(at).priority, limits))
+        return {};
+      return {slots};
     }
     case RecordKind::kPing:
       shape.asks_ack = shape.asks_ack_soon = true;
@@ -231,7 +235,7 @@ FrameError check_records(std::span<const std::byte> frame, std::uint32_t trailer
       succession.add(record.message.priority, record.message.sequence, 1, shape);
       ++fragments;
     } else {
-      check = check_control(at, slots - slot, shape);
+      check = check_control(at, slots - slot, limits, shape);
     }
     if (check.slots == 0) return FrameError::kRecord;
     payload += check.payload;

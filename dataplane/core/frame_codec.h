@@ -13,6 +13,7 @@
 
 #include "dataplane/base/check.h"
 #include "dataplane/base/ids.h"
+#include "dataplane/core/credit_record.h"
 #include "dataplane/core/frame.h"
 #include "dataplane/core/message.h"
 #include "dataplane/kernels/kernels.h"
@@ -27,7 +28,7 @@ inline constexpr std::size_t kAckRangesMax = 32;
 struct MessageRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kMessage);
   std::uint8_t priority = 0;
-  std::uint16_t flags = 0;  // marks, and in a line also its sender's index
+  std::uint16_t flags = 0;  // 0 or one mark
   std::uint32_t type = 0;
   std::uint32_t sequence = 0;
   std::uint32_t length = 0;
@@ -36,9 +37,6 @@ struct MessageRecord {
 inline constexpr unsigned kMarkBits = 4;
 constexpr std::uint16_t flags_of(std::uint8_t marks, std::uint16_t sender) {
   return static_cast<std::uint16_t>(marks | sender << kMarkBits);
-}
-constexpr std::uint8_t marks_of(std::uint16_t flags) {
-  return static_cast<std::uint8_t>(flags % (1u << kMarkBits));
 }
 constexpr std::uint16_t sender_of(std::uint16_t flags) {
   return static_cast<std::uint16_t>(flags >> kMarkBits);
@@ -66,9 +64,8 @@ struct OutcomeRecord {
   std::uint16_t outcome = 0;
   std::uint32_t first = 0;
   std::uint32_t count = 0;
-  std::uint32_t program = 0;
+  std::uint32_t zero = 0;
 };
-inline constexpr std::uint16_t kOutcomeReturned = 5;
 inline constexpr std::uint32_t kProgramIndexMax = 1'023;
 
 struct AckRecord {
@@ -137,13 +134,6 @@ inline void store_record(std::byte* to, const Record& record) {
   std::memcpy(to, &record, sizeof record);
 }
 
-// Of a checked record.
-inline Outcome outcome_of(const OutcomeRecord& record) {
-  return record.outcome == kOutcomeReturned
-             ? returned_by(static_cast<std::uint16_t>(record.program))
-             : static_cast<Outcome>(record.outcome);
-}
-
 // The sequence nearest to `near` whose low 32 bits are `low`.
 inline std::uint64_t widen(std::uint32_t low, std::uint64_t near) {
   return near + static_cast<std::uint64_t>(static_cast<std::int64_t>(
@@ -162,6 +152,7 @@ inline constexpr std::size_t ack_slots(std::size_t ranges) { return 1 + (ranges 
 inline std::size_t slots_of(const std::byte* record) {
   const auto kind = static_cast<RecordKind>(*record);
   if (kind == RecordKind::kAck) return ack_slots(load_record<AckRecord>(record).range_count);
+  if (kind == RecordKind::kCredit) return sizeof(CreditRecord) / kRecordSlotBytes;
   return kind == RecordKind::kFragment ? 2 : 1;
 }
 
@@ -280,6 +271,7 @@ class FrameDraft {
  public:
   // Last, so that all small members lie side by side.
   std::uint32_t messages = 0;  // and fragments
+  bool repeats = false;        // some of them were lost before
   std::size_t piece_count = 0;
   std::array<Piece, kFramePiecesMax> pieces;  // of which the others are not even cleared
 };

@@ -88,10 +88,15 @@ Link::~Link() {
   if (state_ != LinkState::kUp) return SendResult::kNotConnected;
   if (message.length > message_bytes_max_) return SendResult::kTooLarge;
   RR_CHECK(message.piece_count <= kMessagePiecesMax);
+  const bool is_note = message.marks == kMarkNote;
+  if (is_note) [[unlikely]] {
+    RR_CHECK(message.length <= kNoteBytesMax && message.priority.value != 0);
+    if (!uses(kExtensionCredit)) return SendResult::kNotConnected;
+  }
   SendStream& stream = send_[message.priority.value];
   if (stream.is_full()) return SendResult::kQueueFull;
   stream.push(message);
-  ++statistics_.messages_accepted;
+  statistics_.messages_accepted += !is_note;
   if (stream.tail == stream.next + 1) refresh(message.priority.value);
   return SendResult::kAccepted;
 }
@@ -102,12 +107,12 @@ std::uint32_t Link::offer_burst(std::span<const OutboundMessage> messages, SendR
   while (accepted < messages.size() && are_of_one_flow(messages[accepted], messages.front())) {
     refusal = offer(messages[accepted]);
     if (refusal != SendResult::kAccepted) break;
-    ++accepted;
+    if (messages[accepted++].marks != 0) continue;
     // The others that go the same way, without asking again what was just answered. Mostly they are
     // alike, and none is looked at for its flow.
     const auto goes_along = [&](const OutboundMessage& message) {
       return are_of_one_flow(message, messages.front()) && message.length <= message_bytes_max_ &&
-             message.piece_count == 0;
+             message.piece_count == 0 && message.marks == 0;
     };
     const std::size_t others =
         send_[messages.front().priority.value].push_burst(messages.subspan(accepted), goes_along);
@@ -130,9 +135,12 @@ std::uint32_t Link::offer_burst(std::span<const OutboundMessage> messages, SendR
   if (hello_due_ || reply_source_.value != 0 || close_due_ || proof_due_) return true;
   if (handshake_count_ != 0) return true;
   if (!is_up()) return false;
-  if (ack_due_) return reply_deadline_ == kNever || sendable() != 0;
-  const bool wants =
-      ping_due_ || path_probe_bytes_ != 0 || (outcome_mask_ | window_mask_ | sendable()) != 0;
+  if (ack_due_) {
+    return reply_deadline_ == kNever || sendable() != 0 ||
+           (credit_due_ == CreditDue::kNow && has_credit_due());
+  }
+  const bool wants = ping_due_ || path_probe_bytes_ != 0 || has_credit_due() ||
+                     (outcome_mask_ | window_mask_ | sendable()) != 0;
   return wants && sent_.has_room();
 }
 
@@ -170,9 +178,9 @@ void Link::run_retries(Nanos now) {
   }
 }
 
-void Link::report_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) {
-  if (!is_returned(outcome)) statistics_.outcome(outcome) += messages.size();
-  sink_.on_outcomes(messages, outcome);
+void Link::report_outcome(const OutboundMessage& message, Outcome outcome) {
+  statistics_.outcome(outcome) += message.marks != kMarkNote;
+  sink_.on_outcomes({&message, 1}, outcome);
 }
 
 // A peer that is far or behind a queue gets the time for several probes (RFC 9000, section 10.1).
@@ -326,7 +334,8 @@ void Link::cancel(SendStream& stream, std::uint64_t sequence) {
     }
     stream.mark_lost(sequence);
   }
-  report_outcomes({&message, 1}, was_sent ? Outcome::kUnknown : Outcome::kNotSent);
+  report_outcome(message, was_sent ? Outcome::kUnknown : Outcome::kNotSent);
+  sink_.on_cancelled(config_.peer, message.priority);
 }
 
 void Link::end_session(LinkState next, bool is_told_all) {
@@ -337,7 +346,7 @@ void Link::end_session(LinkState next, bool is_told_all) {
       if (stream.is_resolved(at) || message.is_cancelled()) continue;
       const bool is_certain = is_told_all && message.priority.value != 0;
       const bool is_known = !stream.was_sent(at) || is_certain;
-      report_outcomes({&message, 1}, is_known ? Outcome::kNotSent : Outcome::kUnknown);
+      report_outcome(message, is_known ? Outcome::kNotSent : Outcome::kUnknown);
     }
     stream.reset();
   }
@@ -348,6 +357,7 @@ void Link::end_session(LinkState next, bool is_told_all) {
   received_.reset();
   lost_mask_ = new_mask_ = held_back_mask_ = stalled_mask_ = waiting_mask_ = outcome_mask_ =
       window_mask_ = 0;
+  credit_due_ = CreditDue::kNo;
   retry_time_ = kNever;
   ping_due_ = pings_alone_ = is_owed_ = ack_wanted_ = ack_due_ = false;
   ack_delayed_frames_ = probe_count_ = path_probe_bytes_ = 0;
@@ -454,7 +464,8 @@ std::uint64_t Link::queue_bytes(Nanos now) {
   // The peer has taken what it has ended: of the bytes, as large a part as of the messages.
   const std::uint64_t sent = statistics_.payload_bytes_sent;
   const std::uint64_t taken =
-      sent - sent / std::max<std::uint64_t>(statistics_.messages_sent, 1) * (left - ended);
+      sent -
+      std::min(sent, sent / std::max<std::uint64_t>(statistics_.messages_sent, 1) * (left - ended));
   if (queue_limit_.look(taken, is_empty, round_trip_.smoothed(), round_trip_.smallest(), now)) {
     left_before_ = left;
     looked_ = now;

@@ -7,8 +7,8 @@
 //
 // Guarantees, for each direction and priority: messages arrive whole, at most once, and in order.
 // Each accepted message has exactly one outcome. It is kDelivered only if the peer's endpoint took
-// the message. Or the peer returns it: then it is its owner's again, to be sent anew. Priorities
-// are independent. A message that waits for its receiver, and is not returned, stalls its own only.
+// the message. Priorities are independent. A message that waits for its receiver stalls its own
+// priority only.
 //
 // Invariant: every accepted message is in exactly one of: queued, in flight, lost and queued again,
 // ended. Invariant: packet numbers never repeat in a session. Invariant: held buffers never exceed
@@ -64,15 +64,16 @@ struct LinkLead {
 
 class Link {
  public:
-  // `sink` outlives the link, and its methods may call offer() on this link, and nothing else of
-  // it that changes it. `memory` is for its tables; null: the heap.
+  // `sink` outlives the link, and its methods may call offer() and note_credit() on this link, and
+  // nothing else of it that changes it. `memory` is for its tables; null: the heap.
   Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now,
        std::unique_ptr<TableMemory> memory = nullptr);
   ~Link();
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
 
-  // Queues a message. The payload must stay put until its outcome.
+  // Queues a message. The payload must stay put until its outcome. A note is refused as
+  // kNotConnected unless LinkSink::on_offer() has said that the peer has credit.
   [[nodiscard]] SendResult offer(const OutboundMessage& message);
   // Queues messages in order, as long as they are of the first one's flow and none is refused.
   // Returns how many were accepted. `refusal` says why the next one was not; kAccepted: it is of
@@ -99,6 +100,13 @@ class Link {
   std::size_t poll_frame(Nanos now, std::span<std::byte> out,
                          FrameReader reader = FrameReader::kThisCore) {
     return poll_frames(now, {.frames = {&out, 1}, .reader = reader}) == 0 ? 0 : out.size();
+  }
+
+  // The sink has credit records, which frames will fetch with LinkSink::poll_credit(). Unless they
+  // are urgent, they may wait for a delayed acknowledgement. The end of a session forgets this.
+  void note_credit(bool is_urgent) {
+    if (is_up())
+      credit_due_ = std::max(credit_due_, is_urgent ? CreditDue::kNow : CreditDue::kSoon);
   }
 
   // Cheap: whether poll_frame would return a frame now, deadlines aside.
@@ -229,6 +237,9 @@ class Link {
   static constexpr int kHelloIntervalsMax = 16;      // as hellos get rarer
   static constexpr std::size_t kPostponedSlots = 4;  // an acknowledgement, an outcome, a window
 
+  enum class CreditDue : std::uint8_t { kNo, kSoon, kNow };
+
+  bool has_credit_due() const { return credit_due_ != CreditDue::kNo && uses(kExtensionCredit); }
   bool is_up() const { return state_ == LinkState::kUp; }
   // Masks have a bit a priority.
   static constexpr std::uint8_t bit(std::uint8_t priority) {
@@ -267,7 +278,7 @@ class Link {
   void expect_word(Nanos now);  // the peer owes us a sign of life
   void forgive_pause(Nanos now);
   [[gnu::cold]] void end_session(LinkState next, bool is_told_all = false);
-  void report_outcomes(std::span<const OutboundMessage> messages, Outcome outcome);
+  void report_outcome(const OutboundMessage& message, Outcome outcome);
   void refresh(std::uint8_t priority);
   [[gnu::cold]] void hold_back(std::uint8_t priority, Nanos now);
   void note_progress(std::uint8_t priority);
@@ -340,6 +351,7 @@ class Link {
   void put_ack(FrameDraft& draft, SentPacket& packet, Nanos now);
   void put_windows(FrameDraft& draft, SentPacket& packet);
   void put_outcomes(FrameDraft& draft, SentPacket& packet);
+  void put_credit(FrameDraft& draft, SentPacket& packet);
   void put_data(FrameDraft& draft, SentPacket& packet, Nanos now);
   [[gnu::cold]] bool put_lost(std::uint8_t priority, FrameDraft& draft, SentPacket& packet);
   bool put_new(std::uint8_t priority, FrameDraft& draft, SentPacket& packet);
@@ -401,7 +413,11 @@ class Link {
   std::uint32_t hold_followers(const MessageRecord& first, std::uint32_t count,
                                const std::byte* payload, Incoming& in);
   std::uint32_t drain_burst(std::uint8_t priority, ReceiveStream& stream, bool& takes_bursts);
-  bool is_in_window(const ReceiveStream& stream, std::uint64_t sequence, Incoming& in);
+  bool is_in_window(const ReceiveStream& stream, std::uint64_t sequence,
+                    const MessageRecord& record, Incoming& in);
+  void count_duplicate(const MessageRecord& record) {
+    statistics_.duplicate_messages += record.flags != kMarkNote;
+  }
   void on_fragment_record(const FragmentRecord& record, const std::byte* payload, Incoming& in);
   std::uint32_t hold(Incoming& in, std::uint8_t priority, bool is_next, bool is_busy = false);
   bool copy_borrowed(Incoming& in);
@@ -463,6 +479,7 @@ class Link {
   std::uint32_t path_probe_bytes_ = 0;  // of a probe to be sent; 0: none
   // Priorities whose next message is whole, and its endpoint was busy.
   std::uint8_t waiting_mask_ = 0;
+  CreditDue credit_due_ = CreditDue::kNo;
   // Frames that may repeat what was lost: see kRepeatsAllowed.
   std::uint32_t repeats_left_;
   SessionId reply_source_, reply_destination_;  // a hello to answer with; 0: none
@@ -526,7 +543,6 @@ class Link {
   std::uint64_t extensions_ = 0;  // that both ends offer, as far as the peer has said so
   bool is_offer_due_ = false;     // ours is not acknowledged yet; it goes with each grant
   bool tells_waits_ = false;      // so does the peer
-  bool returns_ = false;          // both ends take messages back
   std::uint64_t close_number_ = 0;
   std::uint16_t close_reason_ = 0;
 

@@ -60,10 +60,10 @@ void Link::on_outcome_record(const OutcomeRecord& record) {
     const MessageQueue::Copied copied = stream.messages().copy(at, run_end, told.messages);
     stream.resolve(at, run_end);
     at = run_end;
-    const Outcome outcome =
-        record.outcome == kOutcomeReturned && !returns_ ? Outcome::kNotSent : outcome_of(record);
+    const auto outcome = static_cast<Outcome>(record.outcome);
+    statistics_.outcome(outcome) += copied.count - copied.notes;
     const auto tell = [&](std::span<const OutboundMessage> flow) {
-      report_outcomes(flow, outcome);
+      sink_.on_outcomes(flow, outcome);
     };
     const std::span<const OutboundMessage> ended = std::span(told.messages).first(copied.count);
     if (!copied.is_one_flow) {
@@ -178,7 +178,7 @@ std::uint32_t Link::send_again(const SentPacket& packet) {
     }
     if (packet.last_end != 0 && first < end) lose_fragment(--end, 0, packet.last_end);
     for (std::uint64_t at = std::max(first, stream.base); at < end; ++at) {
-      messages += stream.mark_lost(at) ? 1 : 0;
+      messages += stream.mark_lost(at) && !stream.messages().traits(at).is_note();
     }
     refresh(run.priority);
   }
@@ -188,6 +188,7 @@ std::uint32_t Link::send_again(const SentPacket& packet) {
     }
   }
   window_mask_ |= packet.windows;
+  if (packet.has_credit) sink_.on_credit_lost(config_.peer);
   return messages;
 }
 

@@ -260,6 +260,11 @@ const std::byte* Link::postpone_controls(const std::byte* controls, const std::b
         used = 2;
         break;
       }
+      case RecordKind::kCredit:
+        deliver_gathered(run);
+        sink_.on_credit(config_.peer, load_record<CreditRecord>(at), in.shape.header.packet_number);
+        used = slots_of(at);
+        break;
       case RecordKind::kClose:
         in.is_told_all = load_record<CloseRecord>(at).reason == kCloseTellsAll;
         break;

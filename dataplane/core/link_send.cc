@@ -7,6 +7,7 @@
 // frame: see put_new(). A fragment sent again has the same bounds, or goes in parts, where frames
 // have become shorter.
 #include <limits>
+#include <utility>
 
 #include "dataplane/core/link.h"
 #include "dataplane/core/message_trace.h"
@@ -25,12 +26,6 @@ void add_record(FrameDraft& draft, RecordKind kind, const MessageTraits& message
   draft.add_words(static_cast<std::uint64_t>(kind) | std::uint64_t{message.priority.value} << 8 |
                       detail << 16 | std::uint64_t{message.type.value} << 32,
                   static_cast<std::uint32_t>(sequence) | std::uint64_t{message.length} << 32);
-}
-
-// `has_lines`: the peer takes messages in lines.
-std::uint16_t flags_for(const MessageTraits& message, bool has_lines) {
-  return message.marks != 0 && has_lines ? flags_of(message.marks, message.owner)
-                                         : std::uint16_t{0};
 }
 
 constexpr std::uint32_t kAskedForBytesMax = 256;
@@ -111,14 +106,14 @@ std::size_t Link::write_session_frame(std::span<std::byte> out) {
   FrameDraft draft(seal_->place(out.data()), path_frame_bytes_, seal_->trailer_bytes());
   SentPacket& packet = sent_.draft();
   bool asks_ack = false;
-  const std::uint64_t repeated = statistics_.messages_retransmitted;
-  const bool has_controls = ack_wanted_ || ack_due_ || (window_mask_ | outcome_mask_) != 0;
+  const bool has_controls =
+      ack_wanted_ || ack_due_ || has_credit_due() || (window_mask_ | outcome_mask_) != 0;
   const bool has_ping = has_controls && put_controls(draft, packet, now);
   if (has_room) {
     if (!pings_alone_) [[likely]]
       put_data(draft, packet, now);
     packet.asks_ack_soon = packet.message_count > 0 || has_ping;
-    asks_ack = packet.asks_ack_soon || packet.outcome_count > 0;
+    asks_ack = packet.asks_ack_soon || packet.outcome_count > 0 || packet.has_credit;
     // A grant must not get lost, so a frame that would not be acknowledged without it, asks.
     // An end that only receives would never measure the round trip, so it adds a ping at times.
     if (!packet.asks_ack_soon && draft.room() >= kRecordSlotBytes &&
@@ -141,9 +136,8 @@ std::size_t Link::write_session_frame(std::span<std::byte> out) {
       send_[run.priority].last_packet = header.packet_number;
     }
     if (packet.message_count > 0) {
-      const bool repeats = statistics_.messages_retransmitted != repeated;
-      note_sent(packet.frame_bytes, now, repeats);
-      if (may_ack_wait(packet, repeats)) header.flags = kFlagAckMayWait;
+      note_sent(packet.frame_bytes, now, draft.repeats);
+      if (may_ack_wait(packet, draft.repeats)) header.flags = kFlagAckMayWait;
     }
   } else {
     sent_.skip();
@@ -162,6 +156,7 @@ bool Link::put_controls(FrameDraft& draft, SentPacket& packet, Nanos now) {
   if (offers) [[unlikely]]
     draft.add(PingRecord{.extensions = config_.extensions});
   put_outcomes(draft, packet);
+  if (has_credit_due()) put_credit(draft, packet);
   return offers;
 }
 
@@ -233,16 +228,23 @@ void Link::put_outcomes(FrameDraft& draft, SentPacket& packet) {
       OutcomeRecord record;
       record.priority = p;
       record.outcome = static_cast<std::uint16_t>(outcome);
-      if (is_returned(outcome)) [[unlikely]] {
-        record.outcome = kOutcomeReturned;
-        record.program = returner_of(outcome);
-      }
       record.first = static_cast<std::uint32_t>(first);
       record.count = count;
       draft.add(record);
     }
     outcome_mask_ &= static_cast<std::uint8_t>(outcome_mask_ - 1);
   }
+}
+
+void Link::put_credit(FrameDraft& draft, SentPacket& packet) {
+  const CreditDue due = std::exchange(credit_due_, CreditDue::kNo);  // the sink may set it again
+  while (draft.room() >= sizeof(CreditRecord)) {
+    CreditRecord record;
+    if (!sink_.poll_credit(config_.peer, record)) return;
+    draft.add(record);
+    packet.has_credit = true;
+  }
+  credit_due_ = std::max(credit_due_, due);
 }
 
 [[gnu::always_inline]] inline void Link::put_data(FrameDraft& draft, SentPacket& packet,
@@ -297,8 +299,7 @@ bool Link::put_repairs(std::uint8_t priority, FrameDraft& draft, SentPacket& pac
   }
   draft.take_payload(length);
   ++draft.messages;
-  add_record(draft, RecordKind::kFragment, message, flags_for(message, returns_),
-             fragment.sequence);
+  add_record(draft, RecordKind::kFragment, message, 0, fragment.sequence);
   draft.add_words(fragment.offset | std::uint64_t{length} << 32, 0);
   return length;
 }
@@ -342,7 +343,7 @@ bool Link::put_repairs(std::uint8_t priority, FrameDraft& draft, SentPacket& pac
   draft.take_payload(std::size_t{count} * length);
   draft.messages += count;
   if (count == 1) {
-    add_record(draft, RecordKind::kMessage, message, flags_for(message, returns_), first);
+    add_record(draft, RecordKind::kMessage, message, message.marks & kMarkNote, first);
   } else {
     add_record(draft, RecordKind::kRun, message, count, first);
   }
@@ -386,7 +387,7 @@ bool Link::put_repairs(std::uint8_t priority, FrameDraft& draft, SentPacket& pac
   }
   const std::uint64_t credit_before = stream.byte_limit - stream.bytes_charged;
   std::uint64_t credit = credit_before;
-  std::uint32_t begun = 0;
+  std::uint32_t begun = 0, note_bytes = 0;
   bool is_full = false;
   while (at < end && !is_full) {
     const MessageTraits& message = messages.traits(at);
@@ -403,7 +404,11 @@ bool Link::put_repairs(std::uint8_t priority, FrameDraft& draft, SentPacket& pac
       if (is_cautious_ && count != 0 && path_.is_narrow() && exceeds_reserve(length))
         stream.note_cut(at + 1, fragment_bytes_);
     }
-    begun += count;
+    if (message.is_note()) [[unlikely]] {
+      note_bytes += count * length;
+    } else {
+      begun += count;
+    }
     credit -= std::uint64_t{count} * length;
   }
   if (at == first && offset == 0) return !is_full;
@@ -412,7 +417,7 @@ bool Link::put_repairs(std::uint8_t priority, FrameDraft& draft, SentPacket& pac
   stream.next = at;
   stream.bytes_charged += credit_before - credit;
   statistics_.messages_sent += begun;
-  statistics_.payload_bytes_sent += credit_before - credit;
+  statistics_.payload_bytes_sent += credit_before - credit - note_bytes;
   static_assert(sizeof(FragmentRecord) + kFirstFragmentBytesMin <= kPaddingBytesMax);
   if (is_full && fills && config_.pads_frames &&
       draft.room() < sizeof(FragmentRecord) + kFirstFragmentBytesMin) {
@@ -429,14 +434,16 @@ bool Link::put_lost(std::uint8_t priority, FrameDraft& draft, SentPacket& packet
     const std::uint64_t first = at;
     const std::uint64_t end = stream.lost_end(first);
     while (at < end) {
+      const MessageTraits& message = stream.messages().traits(at);
       const std::uint32_t count =
-          put_messages(stream.messages(), stream.messages().traits(at), at, end, kNoCredit, draft);
+          put_messages(stream.messages(), message, at, end, kNoCredit, draft);
       if (count == 0) break;
+      draft.repeats = true;
+      if (!message.is_note()) statistics_.messages_retransmitted += count;
       at += count;
     }
     if (at > first) add_run(packet, priority, first, at - first);
     for (std::uint64_t sent = first; sent < at; ++sent) stream.unmark_lost(sent);
-    statistics_.messages_retransmitted += at - first;
     if (at < end) return false;
   }
   return true;
@@ -489,6 +496,7 @@ void Link::put_lost_fragment(std::uint8_t priority, FrameDraft& draft, SentPacke
   packet.last_end = fragment.offset + bytes;
   repeated_mask_ |= bit(priority);
   stream.take_lost_fragment(bytes);
+  draft.repeats = true;
   ++statistics_.messages_retransmitted;
 }
 

@@ -119,7 +119,6 @@ void Link::begin_session(Nanos now) {
   begin_path();
   tells_waits_ = (candidate_features_ & config_.features & kFeatureWaits) != 0;
   begin_window(now);
-  returns_ = (candidate_features_ & config_.features & kFeatureReturns) != 0;
   lanes_ = std::min(lanes_of(candidate_features_), lanes_of(config_.features));
   began_ = now;
   round_trip_ = RoundTrip(first_round_trip(now), config_.probe_timeout_min);
@@ -136,12 +135,14 @@ void Link::begin_session(Nanos now) {
 FrameError Link::on_early_frame(const ReceivedFrame& frame, const FrameHeader& header,
                                 FrameSession session, Nanos now) {
   std::uint64_t offer = 0;
-  bool grants = false;
+  bool grants = false, needs_offer = false;
   const std::byte* at = frame.bytes.data() + kFrameHeaderBytes;
   for (const std::byte* const end = at + header.record_slots * kRecordSlotBytes; at < end;
        at += slots_of(at) * kRecordSlotBytes) {
     const auto kind = static_cast<RecordKind>(*at);
     grants = grants || kind == RecordKind::kWindow;
+    needs_offer = needs_offer || kind == RecordKind::kMessage || kind == RecordKind::kFragment ||
+                  kind == RecordKind::kRun || kind == RecordKind::kCredit;
     if (kind == RecordKind::kPing) offer |= load_record<PingRecord>(at).extensions;
   }
   if ((offer & kExtensionFullFrames) == 0 && (grants || is_peer_outdated_)) {
@@ -152,6 +153,9 @@ FrameError Link::on_early_frame(const ReceivedFrame& frame, const FrameHeader& h
   is_peer_outdated_ = false;
   if (session == FrameSession::kNext) begin_session(now);
   extensions_ = offer & (config_.extensions | kExtensionFullFrames);
+  // The sink learns of the offer first. The peer repeats what has overtaken it.
+  if (!has_offer()) return needs_offer ? FrameError::kSession : FrameError::kNone;
+  sink_.on_offer(config_.peer, uses(kExtensionCredit));
   return FrameError::kNone;
 }
 

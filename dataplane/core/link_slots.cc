@@ -10,17 +10,15 @@ namespace ringroad {
 [[gnu::hot]] DeliverResult Link::deliver(std::uint8_t priority, std::uint32_t type,
                                          std::uint16_t flags, std::uint32_t length,
                                          std::span<const std::span<const std::byte>> pieces) {
-  // It waits until the peer knows of earlier ones: a return takes a note.
-  if (returns_ && !receive_[priority].may_return(ended_.count)) [[unlikely]]
-    return DeliverResult::kBusy;
   const InboundMessage message{.from = config_.peer,
                                .type = MessageType{type},
                                .priority = Priority{priority},
                                .length = length,
-                               .pieces = pieces,
-                               .is_returnable = returns_,
-                               .marks = marks_of(flags),
-                               .owner = sender_of(flags)};
+                               .pieces = pieces};
+  if (flags == kMarkNote) [[unlikely]] {
+    sink_.on_note(message);
+    return DeliverResult::kDelivered;
+  }
   const DeliverResult result = sink_.on_message(message);
   if (result == DeliverResult::kDelivered) {
     ++statistics_.messages_received;
@@ -60,9 +58,10 @@ void Link::on_busy(std::uint8_t priority, const MessageRecord& record, const std
 }
 
 // Whether that message is neither old nor one that the peer had no credit for.
-bool Link::is_in_window(const ReceiveStream& stream, std::uint64_t sequence, Incoming& in) {
+bool Link::is_in_window(const ReceiveStream& stream, std::uint64_t sequence,
+                        const MessageRecord& record, Incoming& in) {
   if (static_cast<std::int64_t>(sequence - stream.expected) < 0) {
-    ++statistics_.duplicate_messages;
+    count_duplicate(record);
     return false;
   }
   if (sequence < stream.message_limit) return true;
@@ -77,11 +76,11 @@ void Link::on_early_message(ReceiveStream& stream, std::uint64_t sequence,
                             bool is_busy) {
   const bool is_next = sequence == stream.expected;
   const bool is_cancelled = (record.flags & kMarkCancelled) != 0;
-  if (!is_in_window(stream, sequence, in)) return;
+  if (!is_in_window(stream, sequence, record, in)) return;
   if (stream.has_slot(sequence)) {
     // Only fragments that will never be whole give way.
     if (!is_cancelled || stream.is_complete(sequence)) {
-      ++statistics_.duplicate_messages;
+      count_duplicate(record);
       return;
     }
     release_slot(stream, sequence);
@@ -126,7 +125,7 @@ void Link::on_fragment_record(const FragmentRecord& record, const std::byte* pay
   const std::uint8_t priority = record.message.priority;
   ReceiveStream& stream = receive_[priority];
   const std::uint64_t sequence = widen(record.message.sequence, stream.expected);
-  if (!is_in_window(stream, sequence, in)) return;
+  if (!is_in_window(stream, sequence, record.message, in)) return;
   if (stream.is_complete(sequence)) {
     ++statistics_.duplicate_messages;
     return;

@@ -11,6 +11,7 @@
 #include "dataplane/base/ids.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/core/aead.h"
+#include "dataplane/core/credit_record.h"
 #include "dataplane/core/frame.h"
 #include "dataplane/core/frame_seal.h"
 #include "dataplane/core/message.h"
@@ -73,6 +74,7 @@ enum class LinkState : std::uint8_t {
   kClosed,  // closed by us
 };
 
+// Notes do not count as messages, payload or outcomes.
 struct LinkStatistics {
   std::uint64_t frames_sent = 0, frames_received = 0;
   std::uint64_t frame_bytes_sent = 0, frame_bytes_received = 0;
@@ -165,6 +167,22 @@ class LinkSink {
   virtual void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) {
     for (const OutboundMessage& message : messages) on_outcome(message, outcome);
   }
+  // The link has cancelled an accepted message, and the session goes on. Follows its outcome.
+  virtual void on_cancelled(NodeId /*peer*/, Priority /*priority*/) {}
+
+  // The peer has said what it reads. Once a session: after on_link_state(kUp), and before any of
+  // its messages, notes and credit. `has_credit`: both ends offer kExtensionCredit.
+  virtual void on_offer(NodeId /*peer*/, bool /*has_credit*/) {}
+  // A message with kMarkNote, in its place among the messages. It counts as delivered.
+  virtual void on_note(const InboundMessage& /*note*/) {}
+  // After Link::note_credit(): the next record for a frame that has room. False: there is none.
+  [[nodiscard]] virtual bool poll_credit(NodeId /*peer*/, CreditRecord& /*out*/) { return false; }
+  // Records may come out of order. The numbers of their packets give the order of sending.
+  virtual void on_credit(NodeId /*peer*/, const CreditRecord& /*record*/,
+                         std::uint64_t /*packet_number*/) {}
+  // A frame with credit records may not have arrived. The link does not repeat them.
+  virtual void on_credit_lost(NodeId /*peer*/) {}
+
   virtual void release_frame(std::uintptr_t handle) = 0;
   // Copies a borrowed frame into a buffer, which lives until release_frame(). Null: there is none.
   virtual const std::byte* copy_frame(std::span<const std::byte> /*frame*/,

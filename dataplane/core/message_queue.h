@@ -32,6 +32,7 @@ struct MessageTraits {
   std::uint32_t length = 0;
 
   bool is_cancelled() const { return (marks & kMarkCancelled) != 0; }
+  bool is_note() const { return (marks & kMarkNote) != 0; }
 };
 // The part that differs: the second half.
 struct MessageBody {
@@ -106,6 +107,7 @@ class MessageQueue {
   }
   struct Copied {
     std::size_t count = 0;
+    std::size_t notes = 0;  // among them
     bool is_one_flow = true;
   };
   // Copies messages [from, end), but not the cancelled ones.
@@ -116,6 +118,7 @@ class MessageQueue {
       const std::span<const MessageBody> bodies = run(from, end);
       from += bodies.size();
       if (common.is_cancelled()) continue;
+      if (common.is_note()) copied.notes += bodies.size();
       const std::size_t first = copied.count;
       for (const MessageBody& body : bodies) join(common, body, to[copied.count++]);
       copied.is_one_flow = copied.is_one_flow && are_of_one_flow(to[first], to[0]);
@@ -180,7 +183,7 @@ class MessageQueue {
     }
     begin_run(sequence);
     MessageTraits& own = traits_[place(sequence)];
-    own.marks = kMarkCancelled;
+    own.marks |= kMarkCancelled;
     own.piece_count = 0;
     own.length = length;
     bodies_[place(sequence)] = {};

@@ -3,9 +3,9 @@
 //
 // Early messages sit in a ring of slots indexed by sequence, each naming a span of a held frame or
 // a list of pieces. Outcomes are three bits a message: `to_report` (in no packet in flight),
-// `unconfirmed` (the peer may not know), `refused` (not delivered; `returns_` has those that were
-// returned). Invariant: every arrived sequence is below message_limit <= expected + window, and
-// below confirmed + outcome window. So no ring overwrites an entry that is still needed.
+// `unconfirmed` (the peer may not know), `refused` (not delivered). Invariant: every arrived
+// sequence is below message_limit <= expected + window, and below confirmed + outcome window. So no
+// ring overwrites an entry that is still needed.
 #pragma once
 
 #include <algorithm>
@@ -44,7 +44,6 @@ class ReceiveStream {
         to_report_(outcome_window(), memory),
         unconfirmed_(outcome_window(), memory),
         refused_(outcome_window(), memory),
-        returns_(kReturnsMax, memory),
         slots_(window_messages, memory),
         window_(window_bytes, window_bytes_max) {}
 
@@ -103,11 +102,6 @@ class ReceiveStream {
     return true;
   }
 
-  // Whether one more message may be returned, besides `pending` ones that add_outcomes() will name.
-  bool may_return(std::uint32_t pending) const {
-    return returns_tail_ - returns_head_ + pending < kReturnsMax;
-  }
-
   // Messages [first, first + count) have just ended.
   void add_outcomes(std::uint64_t first, std::uint32_t count, Outcome outcome) {
     const bool refused = outcome != Outcome::kDelivered;
@@ -120,7 +114,6 @@ class ReceiveStream {
     unconfirmed_.set_range(first, count);
     if (refused) {
       refused_.set_range(first, count);
-      if (is_returned(outcome)) note_returned(first, count, outcome);
     } else if (has_refused_) {
       refused_.clear_range(first, count);
     }
@@ -131,16 +124,10 @@ class ReceiveStream {
     report_low_ = to_report_.find_set(std::max(report_low_, confirmed_), end);
     if (report_low_ == end) return 0;
     first = report_low_;
-    outcome = refused_.test(first) ? ending(first) : Outcome::kDelivered;
+    const bool is_refused = refused_.test(first);
+    outcome = is_refused ? Outcome::kNoReceiver : Outcome::kDelivered;
     std::uint64_t last = to_report_.find_clear(first, end);
-    if (outcome == Outcome::kDelivered) {
-      last = refused_.find_set(first, last);
-    } else {
-      last = refused_.find_clear(first, last);
-      for (std::uint64_t at = first; at < last; ++at) {
-        if (ending(at) != outcome) last = at;
-      }
-    }
+    last = is_refused ? refused_.find_clear(first, last) : refused_.find_set(first, last);
     to_report_.clear_range(first, last - first);
     report_low_ = last;
     return static_cast<std::uint32_t>(last - first);
@@ -153,7 +140,6 @@ class ReceiveStream {
     // One confirmation is enough, also if they were reported twice.
     to_report_.clear_range(first, count);
     confirmed_ = unconfirmed_.find_set(confirmed_, expected);
-    forget_returned();
   }
   // Whether the peer knows how all messages before `expected` ended.
   bool has_told_all() const { return confirmed_ == expected; }
@@ -173,7 +159,6 @@ class ReceiveStream {
   void reset() {
     expected = bytes_consumed = message_limit = byte_limit = 0;
     confirmed_ = report_low_ = 0;
-    returns_head_ = returns_tail_ = 0;
     slot_count_ = 0;
     has_refused_ = false;
     window_.reset();
@@ -184,12 +169,6 @@ class ReceiveStream {
   }
 
  private:
-  static constexpr std::uint32_t kReturnsMax = 256;
-  struct Returned {
-    std::uint32_t sequence;
-    Outcome outcome;
-  };
-
   std::uint64_t next_message_limit() const {
     return std::min(expected + window_messages_, confirmed_ + outcome_window());
   }
@@ -201,32 +180,6 @@ class ReceiveStream {
   }
   // One window of messages is under way while the outcomes of the previous one are confirmed.
   std::uint32_t outcome_window() const { return std::max(64u, window_messages_ * 2); }
-  // In order. Only as many as there is room for: see may_return().
-  void note_returned(std::uint64_t first, std::uint32_t count, Outcome outcome) {
-    for (std::uint32_t i = 0; i < count; ++i) {
-      returns_[returns_tail_++ % kReturnsMax] = {static_cast<std::uint32_t>(first + i), outcome};
-    }
-  }
-  void forget_returned() {
-    while (returns_head_ != returns_tail_ &&
-           static_cast<std::int32_t>(returns_[returns_head_ % kReturnsMax].sequence -
-                                     static_cast<std::uint32_t>(confirmed_)) < 0) {
-      ++returns_head_;
-    }
-  }
-  // Of a refused message.
-  Outcome ending(std::uint64_t sequence) const {
-    std::uint32_t low = returns_head_, high = returns_tail_;
-    while (low != high) {
-      const std::uint32_t middle = low + (high - low) / 2;
-      const Returned& one = returns_[middle % kReturnsMax];
-      const auto distance =
-          static_cast<std::int32_t>(one.sequence - static_cast<std::uint32_t>(sequence));
-      if (distance == 0) return one.outcome;
-      (distance < 0 ? low : high) = distance < 0 ? middle + 1 : middle;
-    }
-    return Outcome::kNoReceiver;
-  }
 
   void clip(std::uint64_t& first, std::uint32_t& count) const {
     if (first >= confirmed_) return;
@@ -240,8 +193,6 @@ class ReceiveStream {
   BitRing to_report_;
   BitRing unconfirmed_;
   BitRing refused_;
-  Table<Returned> returns_;  // that the peer may not know of
-  std::uint32_t returns_head_ = 0, returns_tail_ = 0;
   Table<ReceiveSlot> slots_;
   std::uint32_t slot_count_ = 0;
   bool has_refused_ = false;      // in this session; until then, refused_ takes no memory

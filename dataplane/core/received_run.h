@@ -21,11 +21,8 @@ union Scratch {
 
 // How a message ended that its endpoint was not too busy for.
 constexpr Outcome outcome_of(DeliverResult result) {
-  if (result == DeliverResult::kDelivered) return Outcome::kDelivered;
-  if (result == DeliverResult::kNoReceiver) return Outcome::kNoReceiver;
-  return static_cast<Outcome>(result);
+  return result == DeliverResult::kDelivered ? Outcome::kDelivered : Outcome::kNoReceiver;
 }
-static_assert(outcome_of(DeliverResult::kReturned) == Outcome::kReturned);
 
 struct Link::Incoming {
   ReceivedFrame* frame;

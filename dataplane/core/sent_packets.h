@@ -47,7 +47,8 @@ struct alignas(kCacheLineBytes) SentPacket {
   std::uint16_t frame_bytes = 0;
   std::uint8_t outcome_count = 0, message_count = 0;  // runs of each, kPacketRunsMax at most
   std::uint8_t windows = 0;                           // a bit a priority
-  bool has_ack = false;
+  bool has_ack : 1 = false;
+  bool has_credit : 1 = false;
   bool asks_ack_soon = false;  // the peer answers at once: good for measuring the round trip
   bool is_path_probe = false;  // holds nothing but pings: see PathSize
   // Outcomes, then messages; the others are not even cleared. The first two share the cache line of
@@ -70,7 +71,7 @@ struct alignas(kCacheLineBytes) SentPacket {
     first_offset = last_end = 0;
     frame_bytes = 0;
     outcome_count = message_count = windows = 0;
-    has_ack = asks_ack_soon = is_path_probe = false;
+    has_ack = has_credit = asks_ack_soon = is_path_probe = false;
   }
 };
 

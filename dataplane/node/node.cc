@@ -76,7 +76,6 @@ std::unique_ptr<Link> Node::Impl::make_link(const PeerConfig& peer, Prng prng, N
   // waited_max() does not count the wait for another lcore.
   if (port.is_relayed) link.features &= ~kFeatureWaits;
   if (port.is_socket) fit_to_socket(link, port.receive_buffer_bytes);
-  if (config.takes_returns) link.features |= kFeatureReturns;
   if (lane == 0 && config.ports.size() > 1 && peer.second_address) {
     link.extensions |= kExtensionEchoes;
   }

@@ -33,8 +33,8 @@ unit_programs = {
     'tests': {
       'aead': ['aead', ['aead']],
       'core': ['core', ['aead_seal', 'congestion', 'frame_codec', 'frame_seal', 'frame_sizes',
-        'full_frames', 'lane', 'link_controls', 'link_round_trip', 'link_silence', 'link',
-        'message_queue',
+        'full_frames', 'lane', 'link_controls', 'link_credit', 'link_round_trip', 'link_silence',
+        'link', 'message_queue',
         'parts', 'path_choice', 'path_size', 'queue_limit', 'released_frames', 'run_record',
         'sealed_link', 'trace', 'window_size']],
       'balance_table': ['core', ['balance_table']],

@@ -8,7 +8,7 @@ local ringroad = Proto("ringroad", "Ringroad")
 
 local frame_kinds = { "hello", "data", "handshake", "beacon", "echo" }
 local record_kinds = { "message", "fragment", "outcome", "ack", "window", "ping", "close", "hello",
-                       "run" }
+                       "run", "credit" }
 local HEADER_BYTES, SLOT_BYTES, CHECKSUM_BYTES = 32, 16, 4
 
 -- Each field has a name, an offset and a size in bytes.
@@ -24,8 +24,7 @@ local records = {
   message = { priority, { "flags", 2, 2 }, message_type, sequence, { "length", 12, 4 } },
   fragment = { priority, { "flags", 2, 2 }, message_type, sequence, { "message_length", 12, 4 },
                { "offset", 16, 4 }, { "length", 20, 4 } },
-  outcome = { priority, { "outcome", 2, 2 }, { "first", 4, 4 }, { "count", 8, 4 },
-              { "program", 12, 4 } },
+  outcome = { priority, { "outcome", 2, 2 }, { "first", 4, 4 }, { "count", 8, 4 } },
   ack = { { "ranges", 1, 1 }, { "stalled", 2, 2 }, { "waited_ns", 4, 4 }, { "largest", 8, 8 } },
   window = { priority, { "message_limit", 4, 4 }, { "byte_limit", 8, 8 } },
   ping = { { "extensions", 8, 8 } },
@@ -33,6 +32,8 @@ local records = {
   hello = { { "protocol", 2, 2 }, { "message_bytes_max", 4, 4 }, { "fragments_max", 8, 4 },
             { "frame_bytes_max", 12, 4 } },
   run = { priority, { "count", 2, 2 }, message_type, sequence, { "length", 12, 4 } },
+  credit = { priority, { "flags", 2, 1 }, { "block_order", 3, 1 }, message_type,
+             { "messages", 8, 4 }, { "bytes", 12, 4 }, { "note", 16, 4 }, { "epoch", 20, 4 } },
 }
 
 local fields = {}
@@ -55,6 +56,7 @@ end
 
 local function slots_of(kind, frame, at)
   if kind == "ack" then return 1 + math.floor((frame(at + 1, 1):uint() + 1) / 2) end
+  if kind == "credit" then return 4 end
   return kind == "fragment" and 2 or 1
 end
 

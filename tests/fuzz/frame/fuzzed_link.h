@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "dataplane/base/check.h"
@@ -80,6 +81,23 @@ class FuzzedLink final : public LinkSink {
   void on_outcome(const OutboundMessage& message, Outcome) override {
     RR_CHECK(message.token < 16 && is_open_[message.token]);
     is_open_[message.token] = false;
+  }
+  void on_note(const InboundMessage& note) override {
+    RR_CHECK(note.length <= kNoteBytesMax && note.priority.value != 0);
+    (void)on_message(note);
+  }
+  // Each record is answered by one, and so is each loss.
+  void on_credit(NodeId peer, const CreditRecord& record, std::uint64_t) override {
+    RR_CHECK(record.priority > 0 && record.priority < kPriorities);
+    on_credit_lost(peer);
+  }
+  void on_credit_lost(NodeId) override {
+    has_credit_ = true;
+    link_->note_credit(is_busy_);
+  }
+  bool poll_credit(NodeId, CreditRecord& out) override {
+    out = {.priority = 1};
+    return std::exchange(has_credit_, false);
   }
   void release_frame(std::uintptr_t handle) override { RR_CHECK(held_.erase(handle) == 1); }
   const std::byte* copy_frame(std::span<const std::byte> frame, std::uintptr_t& handle) override {
@@ -239,6 +257,7 @@ class FuzzedLink final : public LinkSink {
   AeadLibrary* const library_;
   std::unique_ptr<AeadSeal> peer_;  // closes the peer's frames; null: plain
   bool is_busy_ = false;
+  bool has_credit_ = false;
   std::byte sum_{};
   std::byte payload_[4'000] = {};
 };

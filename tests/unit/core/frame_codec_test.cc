@@ -100,7 +100,7 @@ TEST(FrameCodec, RefusesMalformedRecords) {
   record.priority = 8;
   EXPECT_EQ(check(frame_of(data_header(), 10, record)), FrameError::kRecord);
   record = message(10);
-  for (const int flags : {int{kMarkBeginsLine}, 3, 8, 0x100}) {
+  for (const int flags : {2, 3, 4, 6, 9, 0x100}) {
     record.flags = static_cast<std::uint16_t>(flags);
     EXPECT_EQ(check(frame_of(data_header(), 10, record)), FrameError::kRecord) << flags;
   }

@@ -67,6 +67,21 @@ class End final : public LinkSink {
     outcomes[message.token] = outcome;
     if (when_outcome) when_outcome(*this);
   }
+  void on_cancelled(NodeId, Priority priority) override { cancelled.push_back(priority.value); }
+  void on_offer(NodeId, bool has_credit) override { offers.push_back(has_credit); }
+  void on_note(const InboundMessage& note) override {
+    notes.emplace_back(arrivals.size(), note.length);
+  }
+  bool poll_credit(NodeId, CreditRecord& out) override {
+    if (credit_to_send.empty()) return false;
+    out = credit_to_send.front();
+    credit_to_send.pop_front();
+    return true;
+  }
+  void on_credit(NodeId, const CreditRecord& record, std::uint64_t packet_number) override {
+    credit_received.emplace_back(record.messages, packet_number);
+  }
+  void on_credit_lost(NodeId) override { ++credit_losses; }
   void release_frame(std::uintptr_t handle) override {
     EXPECT_EQ(held.erase(handle), 1u) << "released a frame that was not held";
   }
@@ -80,12 +95,13 @@ class End final : public LinkSink {
 
   // The payload is kept for as long as this end lives.
   SendResult send(const std::string& payload, std::uint8_t priority = 1, std::uint32_t type = 1,
-                  std::uint16_t owner = 0) {
+                  std::uint16_t owner = 0, std::uint8_t marks = 0) {
     payloads.push_back(bytes_of(payload));
     OutboundMessage message{};
     message.type = MessageType{type};
     message.priority = Priority{priority};
     message.owner = owner;
+    message.marks = marks;
     message.length = static_cast<std::uint32_t>(payload.size());
     message.payload = payloads.back().data();
     message.token = next_token;
@@ -142,6 +158,12 @@ class End final : public LinkSink {
   std::size_t bursts = 0;
   std::vector<Arrival> arrivals;
   std::map<std::uint64_t, Outcome> outcomes;
+  std::vector<std::uint8_t> cancelled;  // priorities
+  std::vector<bool> offers;
+  std::vector<std::pair<std::size_t, std::uint32_t>> notes;  // arrivals before each, and its length
+  std::deque<CreditRecord> credit_to_send;
+  std::vector<std::pair<std::uint32_t, std::uint64_t>> credit_received;  // messages, packet number
+  std::size_t credit_losses = 0;
   std::vector<LinkState> states;
   std::vector<Frame> handshakes;
   std::map<std::uintptr_t, std::unique_ptr<Frame>> held;

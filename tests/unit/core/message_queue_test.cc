@@ -59,7 +59,7 @@ class Model {
   void check() {
     std::vector<OutboundMessage> told(capacity_);
     const std::uint64_t from = prng_.below(messages_.size() + 1);
-    const auto [count, is_one_flow] = queue_.copy(base_ + from, tail(), told);
+    const auto [count, notes, is_one_flow] = queue_.copy(base_ + from, tail(), told);
     std::size_t next = 0;
     bool has_one_owner = true;
     for (std::uint64_t i = 0; i < messages_.size(); ++i) {
