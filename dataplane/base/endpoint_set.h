@@ -27,8 +27,13 @@ class EndpointSet {
   }
 
   void add(std::size_t index) { words_[index / kBits] |= bit(index); }
+  void add(const EndpointSet& others) {
+    for (std::size_t i = 0; i < words_.size(); ++i) words_[i] |= others.words_[i];
+  }
   void remove(std::size_t index) { words_[index / kBits] &= ~bit(index); }
   bool has(std::size_t index) const { return (words_[index / kBits] & bit(index)) != 0; }
+  // Whether both have an endpoint in common.
+  bool meets(const EndpointSet& others) const { return without(others) != *this; }
   bool is_empty() const {
     std::uint64_t any = 0;
     for (const std::uint64_t word : words_) any |= word;

@@ -1,7 +1,6 @@
 #include "dataplane/client/context.h"
 
 #include <sys/epoll.h>
-#include <sys/timerfd.h>
 
 #include <algorithm>
 #include <bit>
@@ -82,11 +81,7 @@ dist_net_error_t dist_net_context::attach() {
   connection->transmit = std::make_unique<TransmitHalf>(connection->attachment, remainder_);
   connection->receive = std::make_unique<ReceiveHalf>(connection->attachment);
   if (!events_.valid()) events_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
-  connection->retry_timer =
-      FileDescriptor{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)};
-  if (!events_.valid() || !connection->retry_timer.valid() ||
-      !watch(events_.get(), connection->retry_timer.get()) ||
-      !watch(events_.get(), connection->attachment.bell()) ||
+  if (!events_.valid() || !watch(events_.get(), connection->attachment.bell()) ||
       !watch(events_.get(), connection->attachment.socket())) {
     return fail(DIST_NET_NO_MEMORY, std::strerror(errno));
   }
@@ -106,6 +101,7 @@ dist_net_error_t dist_net_context::reconnect() {
     if (connection_ != nullptr) {
       if (!is_lost_.exchange(true)) connection_->transmit->end_all();
       remainder_ = connection_->transmit->take_remainder();
+      missed_before_ += connection_->receive->missed();
       remainder_.statistics.messages_received += connection_->receive->messages_received();
       remainder_.statistics.bytes_received += connection_->receive->bytes_received();
     }
@@ -114,8 +110,7 @@ dist_net_error_t dist_net_context::reconnect() {
   // Another process may have a copy of a descriptor, and then closing it would not remove it.
   for (const auto& local : channels_) unwatch(events_.get(), local->channel->bell());
   if (old != nullptr) {
-    for (const int descriptor :
-         {old->retry_timer.get(), old->attachment.bell(), old->attachment.socket()}) {
+    for (const int descriptor : {old->attachment.bell(), old->attachment.socket()}) {
       unwatch(events_.get(), descriptor);
     }
   }
@@ -153,10 +148,7 @@ void dist_net_context::after_fork(bool is_child) {
   if (connection_ != nullptr) {
     for (const auto& local : channels_) local->channel->after_fork(is_child);
     connection_->attachment.after_fork(is_child);
-    if (is_child) {
-      connection_->retry_timer.reset();
-      parents_ = std::move(connection_);
-    }
+    if (is_child) parents_ = std::move(connection_);
   }
   bindings_mutex_.unlock();
   channels_mutex_.unlock();
@@ -285,7 +277,6 @@ std::uint32_t dist_net_context::send_all(std::uint32_t count, SendFrom send_from
         connection_->transmit->flush();
       } while (sent < count && connection_->transmit->finds_room());
       bytes = connection_->transmit->statistics().bytes_sent - bytes_before;
-      if (sent < count) set_retry_timer();
     }
   }
   if (sent < count || count == 0) {
@@ -296,10 +287,9 @@ std::uint32_t dist_net_context::send_all(std::uint32_t count, SendFrom send_from
   return sent;
 }
 
-std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_t count,
-                                     bool waits_for_all) {
+std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_t count) {
   return send_all(count, [&](std::uint32_t first) {
-    return connection_->transmit->send(messages + first, count - first, waits_for_all);
+    return connection_->transmit->send(messages + first, count - first);
   });
 }
 

@@ -55,9 +55,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   dist_net_error_t bind(std::uint32_t type, dist_net_bind_mode_t mode);
   dist_net_error_t unbind(std::uint32_t type, dist_net_bind_mode_t mode);
 
-  // `waits_for_all`: as for TransmitHalf::send().
-  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count,
-                     bool waits_for_all = false);
+  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count);
   std::uint32_t send_within(dist_net_outgoing_t* messages, std::uint32_t count,
                             std::int64_t timeout_us);
   dist_net_error_t claim(std::size_t size, dist_net_claim_t& claim);
@@ -84,6 +82,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   dist_net_error_t local_accept(dist_net_local_t** channel);
   void local_close(dist_net_local_t* channel);
 
+  std::uint64_t missed() const { return missed_before_ + connection_->receive->missed(); }
   dist_net_error_t statistics(dist_net_statistics_t& statistics);
 
  private:
@@ -97,9 +96,6 @@ struct dist_net_context final : ringroad::client::Forkable {
     std::unique_ptr<ringroad::client::TransmitHalf> transmit;
     std::unique_ptr<ringroad::client::ReceiveHalf> receive;
     ringroad::client::HangUpCheck hang_up;
-    // Wakes the waiting thread or event loop when a broadcast's pause may have ended.
-    ringroad::FileDescriptor retry_timer;
-    std::atomic<ringroad::Nanos> retry_at{};  // of that timer; written under transmit_lock_
     ringroad::client::BellTurn turn;
   };
   // What changes when there may be room again.
@@ -125,8 +121,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   bool is_ready();
   std::uint32_t changes() const;
   int sleep(const timespec* limit, bool& is_bell_only);
-  bool stop_waiting(bool was_bell_only = false);
-  void set_retry_timer();
+  void stop_waiting(bool was_bell_only = false);
   Progress progress() const;
   void sleep_until_progress(const Progress& before, int interrupt, ringroad::Nanos time);
   bool has_verdict() const;
@@ -146,6 +141,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   std::unique_ptr<Connection> parents_;  // holds the payloads that were received before a fork
   // Of the previous connection, until the next one takes it over. Under transmit_lock_.
   ringroad::client::TransmitHalf::Remainder remainder_;
+  std::uint64_t missed_before_ = 0;  // by earlier attachments
   ringroad::client::EmbeddedHooks* embedded_ = nullptr;
   std::atomic<bool> is_lost_{false};
   ringroad::client::SpinLock transmit_lock_, release_lock_;
@@ -156,7 +152,6 @@ struct dist_net_context final : ringroad::client::Forkable {
   ringroad::host::Spin spin_ = ringroad::host::spin_on(std::thread::hardware_concurrency());
   bool is_spin_set_ = false;        // by the program, so each wait spins
   std::uint32_t changes_seen_ = 0;  // the waiting thread's, of DataplaneIndices::changes
-  ringroad::Nanos retry_seen_{};    // likewise, of Connection::retry_at
   std::atomic<std::uint64_t> sleeps_{0}, bells_{0};
   ringroad::client::ForkWatch fork_watch_{*this};
 };

@@ -3,7 +3,6 @@
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -102,8 +101,7 @@ int dist_net_context::sleep(const timespec* limit, bool& is_bell_only) {
   return ::ppoll(&waiting, 1, limit, nullptr);
 }
 
-// Returns whether the retry timer had expired.
-bool dist_net_context::stop_waiting(bool was_bell_only) {
+void dist_net_context::stop_waiting(bool was_bell_only) {
   connection_->attachment.control().application_asleep.value.store(0, std::memory_order_relaxed);
   if (was_bell_only) {
     char ring = 0;  // a second one is rare, and only ends the next sleep early
@@ -117,9 +115,6 @@ bool dist_net_context::stop_waiting(bool was_bell_only) {
   }
   connection_->turn.give_back();
   if (!was_bell_only || has_verdict()) check_alive();
-  std::uint64_t expirations = 0;
-  return !was_bell_only && connection_->retry_at.load() != Nanos{} &&
-         ::read(connection_->retry_timer.get(), &expirations, sizeof expirations) > 0;
 }
 
 dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
@@ -138,11 +133,6 @@ dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
     }
     now = monotonic_now().count;
     if (now - began >= spin_us * 1'000 || spin_.is_over({}, Nanos{now})) break;
-    // Only the sleep sees the retry timer, and a program may have set a long spin.
-    if (const Nanos at = connection_->retry_at; at != retry_seen_ && at.count <= now) {
-      retry_seen_ = at;
-      break;
-    }
     if (!was_busy && (embedded_ == nullptr || look >= kLooksBeforeYield)) spin_.pause();
   }
   int woken = 1;
@@ -155,7 +145,7 @@ dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
                          static_cast<long>(left % 1'000'000'000)};
     woken = sleep(timeout_us < 0 ? nullptr : &limit, was_bell_only);
   }
-  if (stop_waiting(was_bell_only)) woken = 1;
+  stop_waiting(was_bell_only);
   if (!is_brief) spin_.note_wait(woken == 0 ? ringroad::kNever : monotonic_now() - Nanos{began});
   if (is_lost_) return fail(DIST_NET_DISCONNECTED);
   // A change that came just now ends the next wait, not this one.
@@ -172,15 +162,6 @@ dist_net_context::Progress dist_net_context::progress() const {
           shown.completion_tail.load(std::memory_order_acquire)};
 }
 
-// After a refusal, under transmit_lock_. A stalled peer causes no event that could end the pause.
-void dist_net_context::set_retry_timer() {
-  const Nanos at = connection_->transmit->broadcast_retry_at();
-  if (at == connection_->retry_at.load()) return;
-  const itimerspec once{{}, {at.count / 1'000'000'000, at.count % 1'000'000'000}};
-  ::timerfd_settime(connection_->retry_timer.get(), TFD_TIMER_ABSTIME, &once, nullptr);
-  connection_->retry_at = at;
-}
-
 std::uint32_t dist_net_context::send_within(dist_net_outgoing_t* messages, std::uint32_t count,
                                             std::int64_t timeout_us) {
   const Nanos began = monotonic_now();
@@ -189,14 +170,13 @@ std::uint32_t dist_net_context::send_within(dist_net_outgoing_t* messages, std::
   for (Nanos tried = began;; tried = monotonic_now()) {
     const Progress before = progress();
     const bool is_last_try = timeout_us >= 0 && tried - began >= patience;
-    sent += send(messages + sent, count - sent, !is_last_try);
+    sent += send(messages + sent, count - sent);
     if (sent == count || is_last_try) return sent;
     const dist_net_error_t error = dist_net_error_details().error;
     if (error != DIST_NET_WOULD_BLOCK && error != DIST_NET_NOT_CONNECTED) return sent;
     Nanos left = kTryAgainAfter;
     if (timeout_us >= 0) left = std::min(left, began + patience - monotonic_now());
     if (left <= Nanos{}) continue;
-    if (const Nanos at = connection_->retry_at; at > tried) left = std::min(left, at - tried);
     if (spin_for_room(before, left)) continue;
     if (embedded_ != nullptr) embedded_->release();
     connection_->turn.wait_beside(

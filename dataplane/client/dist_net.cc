@@ -468,6 +468,14 @@ void dist_net_local_release(dist_net_local_t* channel, const dist_net_message_t*
   channel->channel->release(messages, count);
 }
 
+dist_net_error_t dist_net_get_missed(dist_net_context_t* context, uint64_t* missed) {
+  return with_context(context, [&](const dist_net_context& found) {
+    if (missed == nullptr) return fail(DIST_NET_INVALID_ARGUMENT);
+    *missed = found.missed();
+    return DIST_NET_SUCCESS;
+  });
+}
+
 dist_net_error_t dist_net_get_statistics(dist_net_context_t* context,
                                          dist_net_statistics_t* statistics) {
   return with_context(context, [&](dist_net_context& found) {

@@ -31,14 +31,15 @@
  * it itself. A priority leaves a sixteenth of a node's quota for each more urgent one that the
  * context has used.
  *
- * Broadcasts. While a node is at its limit of messages (DIST_NET_REASON_QUOTA_MESSAGES), a
- * broadcast is refused for all nodes, and the error names that node. So a sender that tries again
- * goes at the pace of the slowest. If none of that node's messages completes for 650 ms, it has
- * stalled: broadcasts skip it while it has no room, and wait for it again only after half of its
- * backlog has completed. All ways to wait return for the end of that pause. A node that is not
- * connected is skipped at once. So is one that has no room for another reason, as in a burst of
- * large messages, except by dist_net_send_within(): until its timeout, that waits for such a node
- * in the same way, unless the reason is DIST_NET_REASON_RECEIVER.
+ * A message waits in its node until the receiving program has space for it. When enough of one type
+ * and priority wait for a node, further ones are refused with DIST_NET_REASON_RECEIVER. Messages to
+ * other programs go on. Messages from one context to one program at one priority arrive in order.
+ *
+ * Broadcasts. A broadcast is accepted for all connected nodes, or refused for all, so a sender that
+ * tries again goes at the pace of the slowest. It leaves out only a node whose reader has stopped:
+ * one that has no space, and has released no message for 250 ms. The count of accepted nodes and
+ * dist_net_accepted_nodes() show that. If several nodes refuse, the error is DIST_NET_WOULD_BLOCK
+ * if any of them would block.
  *
  * Releases. A program runs with the library that it was built with and with all later ones. That
  * library must be of its node's release. Otherwise attaching and reconnecting fail with
@@ -122,13 +123,13 @@ typedef enum {
   DIST_NET_REASON_QUOTA_BYTES = 5,    /* this program's byte quota for that node is used */
   DIST_NET_REASON_OUTCOMES = 6,       /* outcomes were asked for and are not collected */
   DIST_NET_REASON_QUEUE = 7,          /* the queue to that node is full at that priority */
-  DIST_NET_REASON_MESSAGE_CREDIT = 8, /* no message credit: the receiver is not reading */
-  DIST_NET_REASON_BYTE_CREDIT = 9,    /* no byte credit: the receiver is not reading */
+  DIST_NET_REASON_MESSAGE_CREDIT = 8, /* the link to that node has no window for more messages */
+  DIST_NET_REASON_BYTE_CREDIT = 9,    /* likewise, for more bytes */
   DIST_NET_REASON_FLIGHT = 10,        /* too much data is sent and not acknowledged */
   DIST_NET_REASON_LOCAL = 11,         /* the other end of a local channel is not releasing */
   DIST_NET_REASON_DELAY = 12,         /* enough is in flight to that node; more would only wait
                                          in a queue */
-  DIST_NET_REASON_RECEIVER = 13       /* the program bound to that type does not read; `used` is the
+  DIST_NET_REASON_RECEIVER = 13       /* the program bound to that type has no space; `used` is the
                                          type. Others on that node get their messages */
 } dist_net_reason_t;
 
@@ -238,7 +239,7 @@ DIST_NET_API dist_net_error_t dist_net_send_message(raft_node_id_t dest_node_id,
                                                     size_t payload_size, uint32_t priority);
 
 /* Sends a copy to every other node. Returns the number of nodes that it was accepted for. The
- * others are not connected or have no room; dist_net_last_error() names the first of them.
+ * others are not connected, or their reader has stopped; dist_net_last_error() names one.
  * 0 with DIST_NET_WOULD_BLOCK: no node got it; try again (see "Broadcasts" above). */
 DIST_NET_API uint32_t dist_net_broadcast_message(uint32_t message_type, const void* payload,
                                                  size_t payload_size, uint32_t priority);
@@ -271,7 +272,7 @@ typedef struct {
 
 /* Sends copies of up to `count` messages, in order, and wakes the dataplane once. Returns the
  * number of accepted messages. If it is less than `count`, dist_net_last_error() has the reason for
- * the next one. A broadcast counts as accepted even if it skips some nodes. */
+ * the next one. A broadcast counts as accepted even if it leaves out some nodes. */
 DIST_NET_API uint32_t dist_net_send(dist_net_context_t* context, dist_net_outgoing_t* messages,
                                     uint32_t count);
 
@@ -324,18 +325,16 @@ typedef enum {
   DIST_NET_BIND_EXCLUSIVE = 0, /* this program alone */
   DIST_NET_BIND_SHARED = 1,    /* each program bound this way gets every message of the type */
   DIST_NET_BIND_CATCH_ALL = 2, /* all types nobody is bound to; `message_type` is ignored */
-  DIST_NET_BIND_LIVE = 3       /* as SHARED, but a program that has held up the others for 50 ms
-                                  misses messages until it keeps up. */
+  DIST_NET_BIND_LIVE = 3       /* as SHARED, but a program that has stopped reading, or has held up
+                                  the others for 50 ms, misses messages until it has caught up */
 } dist_net_bind_mode_t;
 /* Types above DIST_NET_TYPE_MAX are DIST_NET_INVALID_ARGUMENT.
  * Messages of a type nobody is bound to end as DIST_NET_NO_RECEIVER. A program may be bound to its
  * share of the node's 4,096 types: 4,096 / limits.applications_max, which is at least 16 (and 64
  * unless configured); DIST_NET_LIMIT_REACHED beyond. The catch-all does not count. The text of
  * DIST_NET_TYPE_TAKEN names the program that has the type.
- * Programs that share a type SHARED keep order by waiting together: while a message waits for one,
- * so do that sender's later messages to all of them, of any type. A type that several programs bind
- * LIVE is ordered only within itself once one of them has run out of room. Messages that wait for
- * room may be reordered when their receivers change, except when one leaves a SHARED type. */
+ * A sender whose messages are waiting for a program of this node may need a round trip to include
+ * the new receiver. */
 DIST_NET_API dist_net_error_t dist_net_bind(dist_net_context_t* context, uint32_t message_type,
                                             dist_net_bind_mode_t mode);
 DIST_NET_API dist_net_error_t dist_net_unbind(dist_net_context_t* context, uint32_t message_type,
@@ -350,12 +349,15 @@ typedef struct {
   uint32_t handle;
 } dist_net_message_t;
 /* Writes up to `count` messages to `messages`. Returns their number, or an error; never blocks.
- * Each must be released. The dataplane delivers no more while the program holds 2,048, or while
- * they fill /limits/application_arena_bytes. Each takes at least 64 bytes of it, even if empty. */
+ * Each must be released. Senders get no more credit while the program holds 2,048, or while they
+ * fill /limits/application_arena_bytes. Each takes at least 64 bytes of it, even if empty. */
 DIST_NET_API int32_t dist_net_receive(dist_net_context_t* context, dist_net_message_t* messages,
                                       uint32_t count);
 DIST_NET_API void dist_net_release(dist_net_context_t* context, const dist_net_message_t* messages,
                                    uint32_t count);
+/* Writes to `missed` how many messages of LIVE types have skipped this context so far. The count
+ * has risen before a later message of their sender is received. Makes no system call. */
+DIST_NET_API dist_net_error_t dist_net_get_missed(dist_net_context_t* context, uint64_t* missed);
 
 /* Waits for an event: a message, also on a local channel; an outcome; room; a link that comes or
  * goes; a channel to accept. An event since the last wait or disarm returned ends the wait at once.
@@ -472,7 +474,7 @@ typedef struct {
   uint64_t bells_rung; /* the dataplane was asleep */
   uint64_t sleeps;     /* this program was */
   /* As the dataplane counted: */
-  uint64_t dataplane_waited;       /* its queue was full: kept until there was room */
+  uint64_t dataplane_waited;       /* messages that waited for a link or a receiver */
   uint64_t dataplane_receive_busy; /* deliveries put off: this program was not releasing */
   uint64_t dataplane_violations;   /* garbage found in our rings */
 } dist_net_statistics_t;

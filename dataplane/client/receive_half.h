@@ -38,6 +38,7 @@ class ReceiveHalf {
     const std::uint32_t taken = std::min(count, tail_seen_ - head_);
     read(ring_, head_, arena_, 0, {messages, taken});
     head_ += taken;
+    if (taken != 0) control_.reader.received.store(head_, std::memory_order_relaxed);
     return taken;
   }
 
@@ -66,6 +67,14 @@ class ReceiveHalf {
     return has_lanes() ? lanes_.memory_in_use() : std::span(arena_, lanes_.area().arena_bytes);
   }
 
+  // Live messages that have skipped the program. From any thread.
+  std::uint64_t missed() const {
+    std::uint64_t count = control_.reader.missed.load(std::memory_order_relaxed);
+    for (std::uint32_t lane = 0; lane < lanes_.area().lanes; ++lane) {
+      count += lanes_.area().rings(lane).reader.missed.load(std::memory_order_relaxed);
+    }
+    return count;
+  }
   std::uint64_t messages_received() const { return messages_.load(std::memory_order_relaxed); }
   std::uint64_t bytes_received() const { return bytes_.load(std::memory_order_relaxed); }
 

@@ -145,6 +145,12 @@ class Node {
     while (burst.next < burst.count) on_message(Received(burst.messages[burst.next++]));
     return {{}, burst.count - releaser.first};
   }
+  // How many messages of live types have skipped this node's program so far.
+  std::uint64_t missed() const noexcept {
+    std::uint64_t count = 0;
+    (void)dist_net_get_missed(handle(), &count);
+    return count;
+  }
   // For a message, an outcome, room or a link. DIST_NET_TIMEOUT: nothing has happened.
   Status wait(Timeout timeout = kForever) noexcept {
     return burst_->next < burst_->count ? Status()

@@ -4,12 +4,12 @@
 #include <bit>
 #include <iterator>
 #include <numeric>
+#include <tuple>
 
 #include "dataplane/client/error.h"
 #include "dataplane/client/service_nodes.h"
 #include "dataplane/client/transmit_half.h"
 #include "dataplane/core/message.h"
-#include "dataplane/system/clock.h"
 
 namespace ringroad::client {
 namespace {
@@ -24,6 +24,18 @@ dist_net_reason_t reason_of(Backpressure reason) {
   const auto index = static_cast<std::size_t>(reason);
   return index < std::size(kReasons) ? kReasons[index] : DIST_NET_REASON_QUEUE;
 }
+
+// Of the refusals of several nodes, the caller gets one that says to try again, if there is any. So
+// neither error nor reason depends on the nodes' ids.
+void keep_weightier(dist_net_error_details_t& kept, const dist_net_error_details_t& other) {
+  const auto weight = [](const dist_net_error_details_t& refusal) {
+    return std::tuple{refusal.error == DIST_NET_WOULD_BLOCK, refusal.reason, refusal.node != 0};
+  };
+  if (weight(other) > weight(kept)) kept = other;
+}
+
+constexpr dist_net_error_details_t kNoLink{
+    DIST_NET_NOT_CONNECTED, DIST_NET_REASON_NONE, 0, 0, 0, 0};
 
 }  // namespace
 
@@ -66,7 +78,7 @@ dist_net_error_t TransmitHalf::check(const dist_net_outgoing_t& message) const {
 // program with a single priority reserves nothing.
 TransmitHalf::Share TransmitHalf::share_of(std::uint16_t node, std::uint32_t priority) const {
   host::Quota used = quota_.used(node);
-  if (control_.verdict.lines.load(std::memory_order_relaxed) != 0) [[unlikely]] {
+  if (control_.verdict.backlogs.load(std::memory_order_relaxed) != 0) [[unlikely]] {
     const auto& waiting = control_.waiting[node];
     used.messages -= std::min(used.messages, waiting.messages.load(std::memory_order_relaxed));
     used.bytes -= std::min(used.bytes, waiting.bytes.load(std::memory_order_relaxed));
@@ -94,15 +106,18 @@ std::uint32_t TransmitHalf::bytes_ahead(std::uint16_t node, std::uint32_t priori
   return std::accumulate(bytes.begin(), bytes.begin() + priority + 1, 0U);
 }
 
-// Whether its receiver has no room, and enough waits for it.
-bool TransmitHalf::is_full(std::uint32_t node, std::uint32_t type) const {
-  const std::uint32_t lines = control_.verdict.lines.load(std::memory_order_acquire);
-  for (std::uint32_t i = 0; i + 1 < lines; ++i) {
-    if (control_.full[i].load(std::memory_order_relaxed) == (std::uint64_t{node} << 32 | type)) {
-      return true;
+// Whether the message's flow has as long a backlog as it may.
+TransmitHalf::Reader TransmitHalf::reader_of(std::uint32_t node,
+                                             const dist_net_outgoing_t& message) const {
+  const std::uint32_t backlogs = control_.verdict.backlogs.load(std::memory_order_acquire);
+  for (std::uint32_t i = 0; i + 1 < backlogs; ++i) {
+    const std::uint64_t flow = control_.full[i].load(std::memory_order_relaxed);
+    if ((flow & ~host::kFlowStopped) != host::full_flow(node, message.priority, message.type)) {
+      continue;
     }
+    return (flow & host::kFlowStopped) != 0 ? Reader::kStopped : Reader::kFull;
   }
-  return false;
+  return Reader::kHasRoom;
 }
 
 bool TransmitHalf::may_send(std::uint32_t node, const dist_net_outgoing_t& message,
@@ -117,7 +132,7 @@ bool TransmitHalf::may_send(std::uint32_t node, const dist_net_outgoing_t& messa
     refusal.reason = reason_of(static_cast<Backpressure>(state >> host::kPeerReasonShift));
     return false;
   }
-  if (is_full(node, message.type)) [[unlikely]] {
+  if (reader_of(node, message) != Reader::kHasRoom) [[unlikely]] {
     refusal.reason = DIST_NET_REASON_RECEIVER;
     refusal.used = message.type;
     return false;
@@ -157,68 +172,47 @@ dist_net_error_t TransmitHalf::would_block(const dist_net_error_details_t& refus
 dist_net_error_t TransmitHalf::find_service(const dist_net_outgoing_t& message, Route& route) {
   const std::uint64_t nodes = nodes_of_service(message.node);
   if (nodes == 0) return dist_net_error_details().error;
-  dist_net_error_details_t refusal{DIST_NET_NOT_CONNECTED, DIST_NET_REASON_NONE, 0, 0, 0, 0};
+  dist_net_error_details_t told = kNoLink, refusal{};
   for (std::uint64_t left = nodes; left != 0; left &= left - 1) {
     const auto node = static_cast<std::uint32_t>(std::countr_zero(left)) + 1;
-    if (is_known(node) && may_send(node, message, route.room, refusal)) route.peers |= left & -left;
+    if (!is_known(node)) continue;
+    if (may_send(node, message, route.room, refusal)) {
+      route.peers |= left & -left;
+    } else {
+      keep_weightier(told, refusal);
+    }
   }
   route.is_to_service = true;
-  return route.peers != 0 ? DIST_NET_SUCCESS : would_block(refusal);
+  return route.peers != 0 ? DIST_NET_SUCCESS : would_block(told);
 }
 
-// The first of the peers at a limit that has not stalled; 0: a broadcast skips all.
-// The pacer is asked about each, so that peers that stall together cause one pause.
-std::uint16_t TransmitHalf::peer_to_wait_for(std::uint64_t at_limit, std::uint32_t priority) {
-  // Unread completions may show progress. After a refusal, the call reads them and tries again.
-  if (!should_drain() && has_completions()) {
-    return static_cast<std::uint16_t>(std::countr_zero(at_limit) + 1);
+// A broadcast goes to all connected nodes or to none, but for those whose reader has stopped.
+dist_net_error_t TransmitHalf::find_peers(const dist_net_outgoing_t& message, Route& route) {
+  dist_net_error_details_t busy = kNoLink, left_out = kNoLink, refusal{};
+  for (std::uint64_t left = peers(); left != 0; left &= left - 1) {
+    const auto node = static_cast<std::uint32_t>(std::countr_zero(left)) + 1;
+    if (may_send(node, message, route.room, refusal)) {
+      route.peers |= left & -left;
+      ++route.units;
+    } else if (refusal.error == DIST_NET_NOT_CONNECTED ||
+               reader_of(node, message) == Reader::kStopped) {
+      keep_weightier(left_out, refusal);
+    } else {
+      keep_weightier(busy, refusal);
+    }
   }
-  std::uint16_t first = 0;
-  Nanos now{};
-  for (std::uint64_t left = at_limit; left != 0; left &= left - 1) {
-    const auto node = static_cast<std::uint16_t>(std::countr_zero(left) + 1);
-    if (pacer_.is_stalled(node)) continue;
-    if (now == Nanos{}) now = monotonic_now();
-    if (pacer_.waits_for(node, share_of(node, priority).used.messages, now) && first == 0)
-      first = node;
-  }
-  return first;
+  if (busy.node != 0) return would_block(busy);
+  // Told even when some of the peers accept: the caller sees that from the count.
+  if (left_out.node != 0 || route.peers == 0) would_block(left_out);
+  return route.peers != 0 ? DIST_NET_SUCCESS : left_out.error;
 }
 
 dist_net_error_t TransmitHalf::find_route(const dist_net_outgoing_t& message, Route& route) {
   if (message.node > DIST_NET_BROADCAST) return find_service(message, route);
+  if (message.node == DIST_NET_BROADCAST) return find_peers(message, route);
   dist_net_error_details_t refusal{};
-  if (message.node != DIST_NET_BROADCAST) {
-    return may_send(message.node, message, route.room, refusal) ? DIST_NET_SUCCESS
-                                                                : would_block(refusal);
-  }
-  route.units = 1;
-  dist_net_error_details_t first{DIST_NET_NOT_CONNECTED, DIST_NET_REASON_NONE, 0, 0, 0, 0};
-  bool is_first = true;
-  std::uint64_t at_limit = 0;
-  for (std::uint64_t left = peers(); left != 0; left &= left - 1) {
-    if (may_send(static_cast<std::uint32_t>(std::countr_zero(left)) + 1, message, route.room,
-                 refusal)) {
-      route.peers |= left & -left;
-      ++route.units;
-      continue;
-    }
-    // Completions show a link's progress, but not that of one program that has stopped reading.
-    const bool is_link_busy =
-        refusal.error == DIST_NET_WOULD_BLOCK && refusal.reason != DIST_NET_REASON_RECEIVER;
-    if (refusal.reason == DIST_NET_REASON_QUOTA_MESSAGES || (route.waits_for_all && is_link_busy))
-      at_limit |= left & -left;
-    if (is_first) first = refusal;
-    is_first = false;
-  }
-  if (const std::uint16_t node = at_limit == 0 ? 0 : peer_to_wait_for(at_limit, message.priority);
-      node != 0) {
-    (void)may_send(node, message, route.room, refusal);  // for that node's reason
-    return would_block(refusal);
-  }
-  // Told even when some of the peers accept: the caller sees that from the count.
-  if (!is_first || route.peers == 0) would_block(first);
-  return route.peers != 0 ? DIST_NET_SUCCESS : first.error;
+  return may_send(message.node, message, route.room, refusal) ? DIST_NET_SUCCESS
+                                                              : would_block(refusal);
 }
 
 // Everything that can refuse it has been asked when this succeeds.

@@ -56,15 +56,13 @@ TransmitHalf::TransmitHalf(Attachment& attachment, const Remainder& previous)
   std::ranges::copy(previous.outcomes, outcomes_.begin());
 }
 
-std::uint32_t TransmitHalf::send(dist_net_outgoing_t* messages, std::uint32_t count,
-                                 bool waits_for_all) {
+std::uint32_t TransmitHalf::send(dist_net_outgoing_t* messages, std::uint32_t count) {
   if (wants_stamps()) [[unlikely]]
     called_ = monotonic_now();
   std::uint32_t sent = 0;
   while (sent < count) {
     dist_net_outgoing_t& first = messages[sent];
     Route route;
-    route.waits_for_all = waits_for_all;
     if (admit(first, route) != DIST_NET_SUCCESS) break;
     std::uint32_t run = 0;
     if (first.node < DIST_NET_BROADCAST) {

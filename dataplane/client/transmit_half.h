@@ -22,7 +22,6 @@
 #include "dataplane/base/ids.h"
 #include "dataplane/base/tracing.h"
 #include "dataplane/client/attachment.h"
-#include "dataplane/client/broadcast_pacer.h"
 #include "dataplane/client/dist_net.h"
 #include "dataplane/host/block_allocator.h"
 #include "dataplane/host/layout.h"
@@ -44,9 +43,8 @@ class TransmitHalf {
   TransmitHalf(Attachment& attachment, const Remainder& previous);
 
   // Copies of the payloads of up to `count` messages, in order. Sets `accepted` of those it took
-  // and of the one it refused, if any. Returns how many it took. `waits_for_all`: a broadcast
-  // is refused while the link to a peer that has not stalled is at any limit.
-  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count, bool waits_for_all);
+  // and of the one it refused, if any. Returns how many it took.
+  std::uint32_t send(dist_net_outgoing_t* messages, std::uint32_t count);
   // Building in place. commit() sends the message that was written into the claim, and sets
   // message.accepted.
   dist_net_error_t claim(std::size_t size, dist_net_claim_t& claim);
@@ -78,7 +76,6 @@ class TransmitHalf {
   std::uint64_t peers() const;  // as configured now; bit n: node n + 1
   const dist_net_statistics_t& statistics() const { return statistics_; }
   std::uint32_t units_in_use() const { return units_; }
-  Nanos broadcast_retry_at() const { return pacer_.retry_at(); }
 
  private:
   // A message without outcome. `asked_` says more of those that need it.
@@ -111,7 +108,6 @@ class TransmitHalf {
     std::uint64_t peers = 0;
     std::uint32_t units = 1;
     bool is_to_service = false;  // to one of the peers
-    bool waits_for_all = false;  // see send()
     host::Quota room{};          // what a single node may still get, with this message
   };
   // Beside the program's flags of a record: its message goes to one node of `asked_`'s peers.
@@ -142,7 +138,7 @@ class TransmitHalf {
   dist_net_error_t check(const dist_net_outgoing_t& message) const;
   dist_net_error_t find_route(const dist_net_outgoing_t& message, Route& route);
   dist_net_error_t find_service(const dist_net_outgoing_t& message, Route& route);
-  std::uint16_t peer_to_wait_for(std::uint64_t at_limit, std::uint32_t priority);
+  dist_net_error_t find_peers(const dist_net_outgoing_t& message, Route& route);
   dist_net_error_t check_room(const dist_net_outgoing_t& message, std::uint32_t units);
   struct Share {  // of one node, in the units and the arena
     host::Quota used, limit;
@@ -157,7 +153,8 @@ class TransmitHalf {
     quota_.give_back_many(node, share);
     priority_bytes_[node][priority] -= share.bytes;
   }
-  bool is_full(std::uint32_t node, std::uint32_t type) const;
+  enum class Reader : std::uint8_t { kHasRoom, kFull, kStopped };
+  Reader reader_of(std::uint32_t node, const dist_net_outgoing_t& message) const;
   bool may_send(std::uint32_t node, const dist_net_outgoing_t& message, host::Quota& room,
                 dist_net_error_details_t& refusal) const;
   dist_net_error_t would_block(const dist_net_error_details_t& refusal);
@@ -213,8 +210,7 @@ class TransmitHalf {
   std::uint32_t outcome_head_ = 0, outcome_tail_ = 0, outcomes_owed_ = 0;
   std::uint32_t outcomes_told_ = 0;  // of outcome_tail_
   dist_net_statistics_t statistics_{};
-  Nanos called_;  // while it wants stamps: the call under way
-  BroadcastPacer pacer_;
+  Nanos called_;                  // while it wants stamps: the call under way
   std::uint32_t priorities_ = 0;  // a bit for each that the program has tried to send with
   // The quota's bytes, by node and priority.
   std::array<std::array<std::uint32_t, kPriorities>, kNodesMax + 1> priority_bytes_{};

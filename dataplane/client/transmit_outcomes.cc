@@ -15,8 +15,8 @@ using host::kTransmitUnits;
 
 dist_net_error_t error_of(SendResult result) {
   constexpr dist_net_error_t kErrors[] = {
-      DIST_NET_SUCCESS,   DIST_NET_WOULD_BLOCK,  DIST_NET_WOULD_BLOCK,  DIST_NET_NOT_CONNECTED,
-      DIST_NET_TOO_LARGE, DIST_NET_NO_SUCH_NODE, DIST_NET_BAD_PRIORITY, DIST_NET_DENIED};
+      DIST_NET_SUCCESS,      DIST_NET_WOULD_BLOCK,  DIST_NET_NOT_CONNECTED, DIST_NET_TOO_LARGE,
+      DIST_NET_NO_SUCH_NODE, DIST_NET_BAD_PRIORITY, DIST_NET_DENIED};
   const auto index = static_cast<std::size_t>(result);
   return index < std::size(kErrors) ? kErrors[index] : DIST_NET_INVALID_ARGUMENT;
 }
@@ -77,7 +77,7 @@ bool TransmitHalf::drain() {
 // the free records, and then no two messages complete together.
 void TransmitHalf::sort_free_records() {
   sorted_at_ = completion_head_;
-  if (control_.verdict.lines.load(std::memory_order_relaxed) == 0) return;
+  if (control_.verdict.backlogs.load(std::memory_order_relaxed) == 0) return;
   free_head_ = free_tail_ = 0;
   for (std::uint32_t index = 0; index < records_used_; ++index) {
     if (records_[index].held.in_use) continue;
@@ -191,7 +191,6 @@ void TransmitHalf::end_in_batch(const host::Completion& completion, std::uint32_
   record.length -= ended.bytes;
   left -= ended.messages;
   count(completion.result, ended.messages);
-  pacer_.on_completed(record.held.to, ended.messages);
   if (left == 0) give_back(record, index);
 }
 
@@ -216,8 +215,6 @@ void TransmitHalf::count(std::uint8_t result, std::uint32_t messages) {
     case Outcome::kNotSent:
       statistics_.not_sent += messages;
       return;
-    case Outcome::kReturned:  // the dataplane keeps those
-      return;
   }
   statistics_.not_sent += messages;
   statistics_.refused_late += messages;
@@ -227,7 +224,6 @@ void TransmitHalf::count(std::uint8_t result, std::uint32_t messages) {
 void TransmitHalf::report(std::uint32_t index, std::uint32_t node, std::uint8_t result,
                           std::uint32_t run) {
   count(result, run);
-  pacer_.on_completed(node, run);
   if ((records_[index].held.flags & DIST_NET_WANT_OUTCOME) == 0) return;
   outcomes_owed_ -= run;
   const bool is_refusal = result >= host::kRefused;

@@ -495,8 +495,6 @@ struct NodeConfig {
   // In no file: the kernels that a starting runtime chose by `dataplane` and the environment. Null
   // in a configuration that was only read.
   const Kernels* kernels = nullptr;
-  // No key either: the node's endpoints take messages back from receivers without room.
-  bool takes_returns = true;
 
   // Of each link. An io lcore runs one.
   std::uint32_t lanes() const {

@@ -6,10 +6,10 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <span>
 
 #include "dataplane/base/ids.h"
+#include "dataplane/core/inbox.h"
 #include "dataplane/core/message.h"
 
 namespace ringroad {
@@ -21,8 +21,9 @@ struct ProgramFacts;
 class Sender {
  public:
   // Queues `message` on the link to message.to, or delivers it within this node when message.to is
-  // the node itself. On kAccepted exactly one on_outcome follows for (message.to, message.token),
-  // possibly before this returns; on anything else none does.
+  // the node itself. Without credit, it waits in the node. On kAccepted exactly one on_outcome
+  // follows for (message.to, message.token), possibly before this returns; on anything else none
+  // does.
   [[nodiscard]] virtual SendResult send(const OutboundMessage& message) = 0;
   // Sends in order up to the first that is not accepted. Returns how many were; when that is not
   // all, `refusal` says why.
@@ -37,11 +38,14 @@ class Sender {
     return accepted;
   }
 
-  // A burst from an endpoint of this node to the endpoints here that are bound to its type. Returns
-  // how many, from the first on, were delivered: that is their outcome, and no on_outcome follows
-  // for them. The next one, if any, is for send() to deliver or to refuse. Priority and lengths are
-  // valid.
-  [[nodiscard]] virtual std::size_t deliver_local(const InboundBurst& /*burst*/) { return 0; }
+  // A burst from endpoint `owner` of this node to the endpoints here that are bound to its type.
+  // Returns how many, from the first on, were delivered: that is their outcome, and no on_outcome
+  // follows for them. The next one, if any, is for send() to deliver or to refuse. Priority and
+  // lengths are valid.
+  [[nodiscard]] virtual std::size_t deliver_local(std::uint16_t /*owner*/,
+                                                  const InboundBurst& /*burst*/) {
+    return 0;
+  }
 
   virtual NodeId self() const = 0;
   // The configured peers, in ascending order, without self.
@@ -49,22 +53,13 @@ class Sender {
   virtual bool is_connected(NodeId peer) const = 0;
   // How many bytes are worth having on their way to the peer: more would only wait.
   virtual std::uint64_t queue_bytes(NodeId /*peer*/) { return ~std::uint64_t{0}; }
-  // Who gets messages of that type on this node: the index of a program, or one that stands for
-  // several. 0xffff: nobody.
+  // The one program that gets messages of that type on this node. 0xffff: none, or several.
   virtual std::uint16_t receiver_of(MessageType /*type*/) const { return 0xffff; }
   // Why (peer, priority) accepts nothing now, for error texts.
   virtual Backpressure backpressure(NodeId peer, Priority priority) const = 0;
 
  protected:
   ~Sender() = default;
-};
-
-// The messages that an endpoint has taken and not released.
-struct Occupancy {
-  static constexpr std::uint32_t kFull = 1 << 16;
-
-  std::uint32_t fill = 0;      // of its slots or its bytes, whichever is more; up to kFull
-  std::uint32_t released = 0;  // messages so far; wraps
 };
 
 class Endpoint {
@@ -76,12 +71,10 @@ class Endpoint {
   // A burst of them. Returns how many, from the first on, are now delivered; the next one, if any,
   // is for on_message() to take or to refuse.
   [[nodiscard]] virtual std::size_t on_messages(const InboundBurst& /*burst*/) { return 0; }
-  // Whether it would take a message of that length now. True where it can't tell.
-  [[nodiscard]] virtual bool has_room(std::uint32_t /*length*/) { return true; }
-  // Empty where it can't tell. Its senders then take no turns (node/receiver_turns.h).
-  [[nodiscard]] virtual std::optional<Occupancy> occupancy() { return std::nullopt; }
-  // A message waits until the endpoint has released more. That counts as if it had found no room.
-  virtual void on_held_back() {}
+  // Its space for messages on this io lcore. Null: it takes what comes, or holds up the link.
+  virtual Inbox* inbox() { return nullptr; }
+  // One of its backlogs has changed.
+  virtual void on_backlog(const Backlog& /*backlog*/) {}
 
   // The payload named by `token` is the endpoint's again. Called for every accepted message.
   virtual void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) = 0;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -18,24 +19,12 @@ enum class Outcome : std::uint16_t {
   kNotSent = 2,     // delivered to nobody: the link went down before, or its sender was detached
   kNoReceiver = 3,  // arrived; nothing over there is bound to its type
   kUnknown = 4,     // the link died with it in flight: delivered once, or not at all
-  // Not over: its receiver, a program that does not read, had no room. Its owner has it back, and
-  // sends it again (receiver_lines.h). This value and the program's index there.
-  kReturned = 0x100,
 };
-constexpr bool is_returned(Outcome outcome) { return outcome >= Outcome::kReturned; }
-constexpr Outcome returned_by(std::uint16_t program) {
-  return static_cast<Outcome>(static_cast<std::uint16_t>(Outcome::kReturned) + program);
-}
-constexpr std::uint16_t returner_of(Outcome outcome) {
-  return static_cast<std::uint16_t>(static_cast<std::uint16_t>(outcome) -
-                                    static_cast<std::uint16_t>(Outcome::kReturned));
-}
 
 // The result of an offer to send. Everything but kAccepted leaves the message with the caller.
 enum class SendResult : std::uint8_t {
   kAccepted,
   kQueueFull,     // this node's queue for (peer, priority) holds all it may
-  kQuotaFull,     // this application already has its share of messages toward that peer
   kNotConnected,  // the link is not up
   kTooLarge,      // over the configured maximum, ours or the peer's
   kNoSuchNode,    // no such peer is configured
@@ -53,15 +42,16 @@ enum class Backpressure : std::uint8_t {
   kFlight,      // the link has all the frames it may have unacknowledged
 };
 
+// The space that a message takes in an arena, and so what it costs of a quota or of credit.
+constexpr std::uint32_t block_bytes_of(std::uint32_t length) {
+  return length <= 64 ? 64 : std::bit_ceil(length);
+}
+
 // A payload lies in no more pieces than this.
 inline constexpr std::size_t kMessagePiecesMax = 512;
 
 // Marks of a message on its way.
 inline constexpr std::uint8_t kMarkCancelled = 1;  // keeps its place in order, delivers none
-// It, or one before it, was returned. So it goes to its receiver in the order of its own line.
-inline constexpr std::uint8_t kMarkInLine = 2;
-inline constexpr std::uint8_t kMarkBeginsLine = 4;  // ... the oldest of that line
-
 // A sender's note about a flow's credit (dataplane/flow/credit.h). It is for no program.
 inline constexpr std::uint8_t kMarkNote = 8;
 
@@ -111,9 +101,6 @@ struct InboundMessage {
   Priority priority;
   std::uint32_t length = 0;
   std::span<const std::span<const std::byte>> pieces;
-  bool is_returnable = false;  // its sender takes it back
-  std::uint8_t marks = 0;      // kMarkInLine, kMarkBeginsLine
-  std::uint16_t owner = 0;     // its sender's index, if in a line or from this node
 
   // Copies the payload to `out`, which has room for `length` bytes.
   void copy_to(std::byte* out) const {
@@ -138,6 +125,9 @@ struct InboundBurst {
     return static_cast<std::uint32_t>(payloads[index].size() +
                                       (rests.empty() ? 0 : rests[index].size()));
   }
+  InboundBurst first(std::size_t count) const {
+    return {from, type, priority, payloads.first(count), rests.first(rests.empty() ? 0 : count)};
+  }
   // One of them. It points to `pieces`.
   InboundMessage message(std::size_t index,
                          std::array<std::span<const std::byte>, 2>& pieces) const {
@@ -151,8 +141,6 @@ enum class DeliverResult : std::uint16_t {
   kDelivered,
   kNoReceiver,
   kBusy,  // the receiver's ring is full: keep it and try again after it has drained
-  // The message goes back to its sender. With the program's index, as in Outcome.
-  kReturned = 0x100,
 };
 
 }  // namespace ringroad

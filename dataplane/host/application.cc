@@ -39,9 +39,6 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
       completion_ring_(segment_.at<Completion>(geometry.completion_ring)),
       transmit_arena_(segment_.data() + geometry.transmit_arena),
       units_(kTransmitUnits),
-      quota_(
-          Quota::of(config.quota_percent, geometry.transmit_arena_bytes, config.message_bytes_max)),
-      lines_(kTransmitUnits, geometry.transmit_arena_bytes),
       receiving_(config.lanes == 0 ? ReceiveRing(segment_.data(), geometry, *this)
                                    : ReceiveRing(lane_area(), config.home, *this)) {
   RR_CHECK(segment_.bytes() >= geometry.segment_bytes);
@@ -59,6 +56,7 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
     free_units_.push_back(static_cast<std::uint16_t>(i));  // at start
   }
   parked_queues_.reserve(queues_.size());  // at start
+  backlogs_.reserve(kTransmitUnits);       // at start
   config_.peers.reserve(kNodesMax);        // at start: on_peers() allocates nothing
   show_peers();
 }
@@ -68,15 +66,12 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
 std::uint32_t Application::poll(Nanos now, Sender& sender) {
   if (is_broken()) return 0;
   end_rest();
-  now_ = now;
   sender_ = &sender;
   ask_for_descriptors();
   show_distance();
   show_worth(sender);  // before more is taken: what could leave, has left
   std::uint32_t work = receiving_.take_returns();
   if (!parked_queues_.empty()) work += retry_parked(sender);
-  if (!lines_.empty()) [[unlikely]]
-    work += poll_lines(sender);
   if (kLooksForTrace && trace_ != nullptr) [[unlikely]]
     show_to_trace();
   work += take_descriptors(sender);
@@ -91,7 +86,7 @@ std::uint32_t Application::poll(Nanos now, Sender& sender) {
 
 // Then no outcome or return can come, and only the program or a message for it makes work.
 bool Application::is_settled() const {
-  return units_in_use() == 0 && slots_in_use() == 0 && lines_.empty() && !state_changed_ &&
+  return units_in_use() == 0 && slots_in_use() == 0 && !have_backlogs_changed_ && !state_changed_ &&
          !receiving_.has_unpublished() && transmit_head_ == shown_transmit_head_ &&
          completion_tail_ == shown_completion_tail_;
 }
@@ -198,16 +193,10 @@ bool Application::take(Descriptor& descriptor, Sender& sender) {
   const bool is_known =
       descriptor.to >= 1 && descriptor.to <= kNodesMax &&
       (descriptor.to == config_.self.value || (known_peers_ >> (descriptor.to - 1) & 1) != 0);
-  SendResult fault = fault_of(descriptor, is_known);
-  // The library knows a little later than this side what waits in lines, and so counts for nothing.
-  if (fault == SendResult::kAccepted && lines_.empty() &&
-      !quota_.has_room(descriptor.to, descriptor.length)) {
-    fault = SendResult::kQuotaFull;
-  }
+  const SendResult fault = fault_of(descriptor, is_known);
   if (fault != SendResult::kAccepted) {
     refuse(descriptor, fault);
   } else {
-    quota_.take(descriptor.to, descriptor.length);
     offer_or_park(new_unit(descriptor), sender);
   }
   return true;
@@ -236,13 +225,7 @@ void Application::take_broadcast(const Descriptor& descriptor, Sender& sender) {
     const auto to = static_cast<std::uint16_t>(std::countr_zero(left) + 1);
     units_[index].to = to;
     units_[index].parent = parent;
-    const bool has_room = quota_.has_room(to, descriptor.length);
-    quota_.take(to, descriptor.length);
-    if (has_room) {
-      offer_or_park(index, sender);
-    } else {
-      refuse(index, SendResult::kQuotaFull);
-    }
+    offer_or_park(index, sender);
   }
 }
 
@@ -256,10 +239,7 @@ std::uint16_t Application::choose_node(const Descriptor& descriptor, const Sende
     if (node != config_.self.value && !sender.is_connected(NodeId{node})) continue;
     linked |= left & -left;
     const ParkingQueue& queue = queues_[queue_index(node, priority)];
-    const bool has_room =
-        queue.first == kNoUnit && quota_.has_room(node, descriptor.length) &&
-        (lines_.empty() || find_line(NodeId{node}, Priority{priority}, MessageType{descriptor.type},
-                                     sender) == ReceiverLines::kNone);
+    const bool has_room = queue.first == kNoUnit && !has_backlog(node, priority, descriptor.type);
     if (has_room) with_room |= left & -left;
   }
   return config_.chooser == nullptr
@@ -278,7 +258,6 @@ std::uint16_t Application::new_unit(const Descriptor& descriptor) {
                        .parent = kNoUnit,
                        .next = kNoUnit,
                        .remaining = 0,
-                       .number = ++number_,
                        .priority = descriptor.priority,
                        .flags = descriptor.flags,
                        .result = 0,
@@ -286,14 +265,13 @@ std::uint16_t Application::new_unit(const Descriptor& descriptor) {
   return index;
 }
 
-SendResult Application::offer(std::uint16_t index, Sender& sender, std::uint8_t marks) {
+SendResult Application::offer(std::uint16_t index, Sender& sender) {
   const Unit& unit = units_[index];
   const std::byte* const arena =
       (unit.flags & kCopied) == 0 ? transmit_arena_ : note_copies_->bytes.get();
   return sender.send(OutboundMessage{.to = NodeId{unit.to},
                                      .type = MessageType{unit.type},
                                      .priority = Priority{unit.priority},
-                                     .marks = marks,
                                      .owner = config_.index,
                                      .length = unit.length,
                                      .payload = arena + unit.offset,
@@ -302,11 +280,6 @@ SendResult Application::offer(std::uint16_t index, Sender& sender, std::uint8_t 
 
 void Application::offer_or_park(std::uint16_t index, Sender& sender) {
   const Unit unit = units_[index];  // a copy: it may end within the offer
-  if (!lines_.empty()) {
-    const bool may_have_line =
-        unit.to == config_.self.value || lines_.may_have(MessageType{unit.type});
-    if (may_have_line && join_line(index, sender)) return;
-  }
   const ParkingQueue& queue = queues_[queue_index(unit.to, unit.priority)];
   if (queue.first != kNoUnit) {
     park(index);
@@ -315,10 +288,6 @@ void Application::offer_or_park(std::uint16_t index, Sender& sender) {
   const SendResult result = offer(index, sender);
   if (result == SendResult::kAccepted) return;
   if (result == SendResult::kQueueFull) {
-    const std::uint16_t program = unit.to == config_.self.value
-                                      ? sender.receiver_of(MessageType{unit.type})
-                                      : ReceiverLines::kNone;
-    if (program != ReceiverLines::kNone) return take_back(index, program);
     park(index);
   } else {
     refuse(index, result);
@@ -373,8 +342,6 @@ std::uint32_t Application::retry_parked(Sender& sender) {
 void Application::on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) {
   const std::uint16_t index = unit_of(token);
   RR_CHECK(units_[index].in_use && units_[index].to == peer.value);
-  if (is_returned(outcome)) [[unlikely]]
-    return take_back(index, returner_of(outcome));
   add(counters_.outcomes[static_cast<std::size_t>(outcome)]);
   end_unit(index, static_cast<std::uint8_t>(outcome));
 }
@@ -383,9 +350,6 @@ void Application::end_unit(std::uint16_t index, std::uint8_t result) {
   Unit& unit = units_[index];
   unit.in_use = false;
   free_units_.push_back(index);  // has room
-  if ((unit.flags & kInLine) != 0) [[unlikely]]
-    lines_.on_ended(index, result == static_cast<std::uint8_t>(Outcome::kDelivered), now_);
-  if (unit.to != kBroadcast.value) quota_.give_back(unit.to, unit.length);
   if (unit.parent == kNoUnit) {
     if ((unit.flags & kCopied) != 0) note_copies_->blocks.release(unit.offset, unit.length);
     complete_one({.length = unit.length, .token = unit.token, .to = unit.to, .flags = unit.flags},

@@ -34,13 +34,11 @@
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/core/endpoint.h"
 #include "dataplane/core/local_service.h"
-#include "dataplane/core/receiver_lines.h"
 #include "dataplane/host/block_allocator.h"
 #include "dataplane/host/lane_receiver.h"
 #include "dataplane/host/layout.h"
 #include "dataplane/host/node_chooser.h"
 #include "dataplane/host/protocol.h"
-#include "dataplane/host/quota.h"
 #include "dataplane/host/shared_segment.h"
 #include "dataplane/system/core_distance.h"
 
@@ -61,7 +59,6 @@ struct ApplicationConfig {
   NodeId self;
   std::vector<NodeId> peers;
   std::uint32_t message_bytes_max = 0;
-  std::uint32_t quota_percent = 100;
   bool never_rings = false;  // was told that this lcore never sleeps, so it may not while attached
   int bell = -1;             // rung for the application; owned by the caller, outlives this
   int notice = -1;           // eventfd written once when the application is broken; likewise
@@ -86,12 +83,8 @@ class Application final : public Endpoint, public RingReader {
     end_rest();
     return receiving_.put(burst, !is_shown_near_);
   }
-  bool has_room(std::uint32_t length) override { return receiving_.has_room(length); }
-  std::optional<Occupancy> occupancy() override { return receiving_.occupancy(); }
-  void on_held_back() override {
-    end_rest();
-    receiving_.note_refusal();
-  }
+  Inbox* inbox() override { return &receiving_; }
+  void on_backlog(const Backlog& backlog) override;
   Endpoint* on_lane(std::size_t lane) override { return on_lanes_[lane].get(); }
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;
@@ -101,7 +94,6 @@ class Application final : public Endpoint, public RingReader {
   void disarm() override;
   void on_peers(const Sender& sender) override;
   void set_trace(MessageTrace* trace) override;
-  Nanos next_deadline() const override { return lines_.next_deadline(); }
   const ProgramFacts* facts() const override { return &config_.program; }
 
   std::uint16_t index() const { return config_.index; }
@@ -131,10 +123,9 @@ class Application final : public Endpoint, public RingReader {
   };
   // Beside the flags that a program may set: the node was chosen here.
   static constexpr std::uint8_t kChosen = 0x80;
-  static constexpr std::uint8_t kInLine = 0x40;   // of its receiver
   static constexpr std::uint8_t kCopied = 0x20;   // its offset is one of `note_copies_`
   static constexpr std::uint8_t kInBatch = 0x01;  // its token is that of a batch
-  static_assert((kTransmitOptionsKnown & (kChosen | kInLine | kCopied)) == 0);
+  static_assert((kTransmitOptionsKnown & (kChosen | kCopied)) == 0);
 
   // One message toward one node, or the broadcast it belongs to.
   struct Unit {
@@ -144,7 +135,6 @@ class Application final : public Endpoint, public RingReader {
     std::uint16_t parent;     // the broadcast's unit, or kNoUnit
     std::uint16_t next;       // parked behind this one
     std::uint16_t remaining;  // peers of a broadcast, or messages of a batch, without outcome
-    std::uint32_t number;     // of all that were taken; wraps
     std::uint8_t priority;
     std::uint8_t flags;
     std::uint8_t result;  // of a broadcast: the worst so far
@@ -156,7 +146,9 @@ class Application final : public Endpoint, public RingReader {
     std::uint16_t first = kNoUnit, last = kNoUnit;
   };
 
-  struct LineCarrier;
+  struct FlowBacklog : Backlog {
+    bool is_full = false;  // the program shall send it no more for now
+  };
 
   struct NoteCopies {
     std::unique_ptr<std::byte[]> bytes;
@@ -192,7 +184,6 @@ class Application final : public Endpoint, public RingReader {
   std::size_t end_in_batch(std::span<const OutboundMessage> messages, Outcome outcome);
   void offer_burst(std::span<const OutboundMessage> messages, Sender& sender);
   std::size_t end_run(std::span<const OutboundMessage> messages, Outcome outcome);
-  std::uint32_t local_length_max() const;
   Descriptor read_descriptor() const;
   bool take(Descriptor& descriptor, Sender& sender);
   void take_broadcast(const Descriptor& descriptor, Sender& sender);
@@ -200,14 +191,9 @@ class Application final : public Endpoint, public RingReader {
   bool is_well_formed(const Descriptor& descriptor) const;
   bool has_completion_room(std::uint32_t units) const;
   void offer_or_park(std::uint16_t index, Sender& sender);
-  SendResult offer(std::uint16_t index, Sender& sender, std::uint8_t marks = 0);
-  ReceiverLines::Message message_of(std::uint16_t index) const;
-  std::uint16_t find_line(NodeId node, Priority priority, MessageType type,
-                          const Sender& sender) const;
-  bool join_line(std::uint16_t index, const Sender& sender);
-  void take_back(std::uint16_t index, std::uint16_t program);
-  std::uint32_t poll_lines(Sender& sender);
-  void show_lines();
+  SendResult offer(std::uint16_t index, Sender& sender);
+  bool has_backlog(std::uint16_t node, std::uint8_t priority, std::uint32_t type) const;
+  void show_backlogs();
   void park(std::uint16_t index);
   void end_unit(std::uint16_t index, std::uint8_t result);
   void complete(const Completion& completion);
@@ -250,12 +236,10 @@ class Application final : public Endpoint, public RingReader {
   std::vector<std::uint16_t> free_units_;
   std::uint32_t reserved_units_ = 0;         // of those, for the messages of batches
   std::unique_ptr<NoteCopies> note_copies_;  // the lcore uses it only after it has seen a permit
-  QuotaLedger quota_;
   std::array<ParkingQueue, (kNodesMax + 1) * kPriorities> queues_;
   std::vector<std::uint16_t> parked_queues_;  // those with anything in them
-  ReceiverLines lines_;
-  std::uint32_t number_ = 0;       // the latest unit's
-  Nanos now_{};                    // of the latest poll()
+  std::vector<FlowBacklog> backlogs_;
+  bool have_backlogs_changed_ = false;
   Nanos rest_at_{};                // unless it has work before
   std::uint64_t known_peers_ = 0;  // bit n: node n + 1
   Completion last_completion_{};

@@ -1,6 +1,6 @@
 // Batches of small messages to one peer (kToBatch in layout.h). While its messages are with the
 // link, a batch has one unit, and the others that it counts for are only reserved. A message that
-// has to wait, or comes back, gets a unit of its own. Its token says all that this takes.
+// has to wait for the link gets a unit of its own. Its token says all that this takes.
 #include <algorithm>
 #include <bit>
 
@@ -12,8 +12,7 @@ namespace {
 
 struct BatchToken {
   std::uint16_t unit;
-  std::uint8_t position;  // in the batch
-  std::uint8_t length;
+  std::uint16_t length;
   std::uint16_t offset;  // from the batch's
   std::uint16_t is_of_batch;
 };
@@ -48,15 +47,14 @@ bool Application::take_batch(const DescriptorWords& batch, Sender& sender) {
   const std::uint64_t common = std::uint64_t{1} << kBatchTokenShift | free_units_.back();
   const std::uint32_t room = arena_bytes - whole.offset;
   const std::span messages = std::span(outbound_).first(count);
-  std::uint32_t offset = kBatchMax, block_bytes = 0, longest = 0;
+  std::uint32_t offset = kBatchMax, longest = 0;
   for (std::uint32_t i = 0; i < count && offset <= room; ++i) {
     const std::uint32_t length = word_once<std::uint8_t>(block + i);
     messages[i] = model;
     messages[i].length = length;
     messages[i].payload = block + offset;
-    messages[i].token = common | i << 16 | length << 24 | std::uint64_t{offset} << 32;
+    messages[i].token = common | length << 16 | std::uint64_t{offset} << 32;
     offset += length;
-    block_bytes += BlockAllocator::block_bytes(length);
     longest = std::max(longest, length);
   }
   if (offset > room) {
@@ -66,9 +64,8 @@ bool Application::take_batch(const DescriptorWords& batch, Sender& sender) {
   add(counters_.messages_taken, count);
   add(counters_.bytes_taken, offset - kBatchMax);
 
-  if (!may_burst(whole.to, whole.priority, whole.type) || longest > config_.message_bytes_max ||
-      quota_.used(whole.to).messages + count > quota_.quota().messages ||
-      quota_.used(whole.to).bytes + block_bytes > quota_.quota().bytes) [[unlikely]] {
+  if (!may_burst(whole.to, whole.priority, whole.type) || longest > config_.message_bytes_max)
+      [[unlikely]] {
     for (const OutboundMessage& message : messages) {
       Descriptor one = whole;
       one.offset += read_token(message.token).offset;
@@ -79,9 +76,7 @@ bool Application::take_batch(const DescriptorWords& batch, Sender& sender) {
     return true;
   }
   units_[new_unit(whole)].remaining = static_cast<std::uint16_t>(count);
-  number_ += count - 1;
   reserved_units_ += count - 1;
-  quota_.take_many(whole.to, {count, block_bytes});
   offer_burst(messages, sender);
   return true;
 }
@@ -103,7 +98,6 @@ std::uint16_t Application::unit_of(std::uint64_t token) {
   }
   own.offset += message.offset;
   own.length = message.length;
-  own.number += message.position;
   own.remaining = 0;
   units_[index] = own;
   return index;
@@ -124,7 +118,6 @@ std::size_t Application::end_in_batch(std::span<const OutboundMessage> messages,
   batch.in_use = batch.remaining > 0;
   reserved_units_ -= batch.in_use ? count : count - 1;
   if (!batch.in_use) free_units_.push_back(index);  // has room
-  quota_.give_back_many(batch.to, {count, block_bytes});
   add(counters_.outcomes[static_cast<std::size_t>(outcome)], count);
   complete({batch.token | std::uint64_t{block_bytes} << 32, count, batch.to,
             static_cast<std::uint8_t>(outcome), kCompletionFinal | kCompletionOfBatch});

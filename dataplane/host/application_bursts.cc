@@ -1,22 +1,14 @@
 // Bursts of messages between programs of this node. Such a message ends in the pass that takes it,
-// so a burst needs no units and no quota. Messages that a burst does not take are handled one by
+// so a burst needs no units. Messages that a burst does not take are handled one by
 // one. Only that path refuses, parks and counts violations.
 //
 // Each step handles the whole burst before the next step begins. So the cache lines that it needs
 // come from the other core together, and not one after the other.
 #include <algorithm>
-#include <bit>
 
 #include "dataplane/host/application.h"
 
 namespace ringroad::host {
-
-// The longest message to this node that the quota has room for, if any: it has ended when the next
-// one is taken.
-std::uint32_t Application::local_length_max() const {
-  const std::uint32_t left = quota_.quota().bytes - quota_.used(config_.self.value).bytes;
-  return std::min(config_.message_bytes_max, std::bit_floor(left));
-}
 
 // The first descriptors, while there is something else to do.
 void Application::ask_for_descriptors() {
@@ -39,9 +31,7 @@ std::uint32_t Application::take_local(std::uint32_t limit, Sender& sender) {
   if (first.to() != config_.self.value || priority == 0 || priority >= kPriorities ||
       (first.options() & ~kTransmitOptionsKnown) != 0 ||
       queues_[queue_index(first.to(), priority)].first != kNoUnit ||
-      (!lines_.empty() && find_line(config_.self, Priority{priority}, MessageType{first.type()},
-                                    sender) != ReceiverLines::kNone) ||
-      !quota_.has_room(first.to(), 0) || permit_for(first.type()) != nullptr) {
+      permit_for(first.type()) != nullptr) {
     return 0;
   }
   // Up to the ring's end, so that they lie side by side.
@@ -52,7 +42,7 @@ std::uint32_t Application::take_local(std::uint32_t limit, Sender& sender) {
   for (std::uint32_t i = kDescriptorsALine; i < limit; i += kDescriptorsALine) {
     __builtin_prefetch(shared + i);
   }
-  const std::uint32_t length_max = local_length_max();
+  const std::uint32_t length_max = config_.message_bytes_max;
   auto& [payloads, runs] = local_;
   std::uint32_t count = 0, run_count = 0, next_token = ~0U;
   std::uint64_t bytes = 0;
@@ -71,10 +61,10 @@ std::uint32_t Application::take_local(std::uint32_t limit, Sender& sender) {
   }
   if (count == 0) return 0;
   const auto delivered = static_cast<std::uint32_t>(
-      sender.deliver_local({.from = config_.self,
-                            .type = MessageType{first.type()},
-                            .priority = Priority{priority},
-                            .payloads = std::span{payloads}.first(count)}));
+      sender.deliver_local(config_.index, {.from = config_.self,
+                                           .type = MessageType{first.type()},
+                                           .priority = Priority{priority},
+                                           .payloads = std::span{payloads}.first(count)}));
   for (std::uint32_t i = delivered; i < count; ++i) bytes -= payloads[i].size();
   complete_delivered(std::span{runs}.first(run_count), delivered);
   add(counters_.messages_taken, delivered);

@@ -11,7 +11,6 @@ namespace ringroad::host {
 bool Application::may_burst(std::uint16_t to, std::uint8_t priority, std::uint32_t type) const {
   return to != 0 && to <= kNodesMax && (known_peers_ >> (to - 1) & 1) != 0 && priority != 0 &&
          priority < kPriorities && queues_[queue_index(to, priority)].first == kNoUnit &&
-         (lines_.empty() || !lines_.may_have(MessageType{type})) && quota_.has_room(to, 0) &&
          permit_for(type) == nullptr;
 }
 
@@ -23,8 +22,7 @@ std::uint32_t Application::take_for_peer(std::uint32_t limit, Sender& sender) {
   const std::uint16_t to = first.to();
   const std::uint8_t priority = first.options();  // with any option it is out of range
   if (!may_burst(to, priority, first.type())) return 0;
-  limit = std::min({limit, kPeerBurst, kTransmitUnits - units_in_use(), kTransmitRing - at,
-                    quota_.quota().messages - quota_.used(to).messages});
+  limit = std::min({limit, kPeerBurst, kTransmitUnits - units_in_use(), kTransmitRing - at});
   if (!has_completion_room(limit)) return 0;
   const TransmitDescriptor* const shared = &transmit_ring_[at];
   for (std::uint32_t i = kDescriptorsALine; i < limit; i += kDescriptorsALine) {
@@ -43,18 +41,16 @@ std::uint32_t Application::take_for_peer(std::uint32_t limit, Sender& sender) {
                                       .owner = config_.index};
   keep_in_memory(unit_model);
   keep_in_memory(message_model);
-  const std::uint32_t length_max = config_.message_bytes_max, number = number_;
+  const std::uint32_t length_max = config_.message_bytes_max;
   const std::uint32_t arena_bytes = geometry_.transmit_arena_bytes;
-  const std::uint32_t room = quota_.quota().bytes - quota_.used(to).bytes;
   const std::byte* const arena = transmit_arena_;
   const std::uint16_t* free = free_units_.data() + free_units_.size();
   Unit* const units = units_.data();
-  std::uint32_t count = 0, bytes = 0, block_bytes = 0;
+  std::uint32_t count = 0, bytes = 0;
   for (; count < limit; ++count) {
     const DescriptorWords next{shared + count};
     if (!next.is_like(first) || next.length() > length_max ||
-        next.offset() > arena_bytes - next.length() ||
-        block_bytes + BlockAllocator::block_bytes(next.length()) > room) {
+        next.offset() > arena_bytes - next.length()) {
       break;
     }
     const std::uint16_t index = *--free;
@@ -62,18 +58,14 @@ std::uint32_t Application::take_for_peer(std::uint32_t limit, Sender& sender) {
     unit.offset = next.offset();
     unit.length = next.length();
     unit.token = next.token();
-    unit.number = number + count + 1;
     OutboundMessage& message = outbound_[count] = message_model;
     message.length = next.length();
     message.payload = arena + next.offset();
     message.token = index;
     bytes += next.length();
-    block_bytes += BlockAllocator::block_bytes(next.length());
   }
   free_units_.resize(free_units_.size() - count);  // has room
-  number_ += count;
   transmit_head_ += count;
-  quota_.take_many(to, {count, block_bytes});
   add(counters_.messages_taken, count);
   add(counters_.bytes_taken, bytes);
   offer_burst(std::span(outbound_).first(count), sender);
@@ -89,7 +81,7 @@ void Application::offer_burst(std::span<const OutboundMessage> messages, Sender&
 
 void Application::on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) {
   while (!messages.empty()) {
-    const std::size_t count = is_returned(outcome) ? 0 : end_run(messages, outcome);
+    const std::size_t count = end_run(messages, outcome);
     if (count == 0) on_outcome(messages.front().to, messages.front().token, outcome);
     messages = messages.subspan(std::max<std::size_t>(count, 1));
   }
@@ -103,7 +95,7 @@ std::size_t Application::end_run(std::span<const OutboundMessage> messages, Outc
   const std::uint16_t to = messages.front().to.value;
   const std::uint32_t first_token = units[messages.front().token].token;
   std::array<std::uint16_t, kPeerBurst> ended;
-  std::uint32_t count = 0, block_bytes = 0;
+  std::uint32_t count = 0;
   for (const OutboundMessage& message : messages.first(std::min(messages.size(), ended.size()))) {
     if (message.token >= kTransmitUnits) break;
     Unit& unit = units[message.token];
@@ -112,12 +104,10 @@ std::size_t Application::end_run(std::span<const OutboundMessage> messages, Outc
       break;
     }
     unit.in_use = false;
-    block_bytes += BlockAllocator::block_bytes(unit.length);
     ended[count++] = static_cast<std::uint16_t>(message.token);
   }
   if (count == 0) return 0;
   free_units_.insert(free_units_.end(), ended.begin(), ended.begin() + count);  // has room
-  quota_.give_back_many(to, {count, block_bytes});
   add(counters_.outcomes[static_cast<std::size_t>(outcome)], count);
   complete({first_token, count, to, static_cast<std::uint8_t>(outcome), kCompletionFinal});
   return count;

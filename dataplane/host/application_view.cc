@@ -59,7 +59,7 @@ void Application::refresh_next_peer(const Sender& sender) {
 void Application::show_worth(Sender& sender) {
   const NodeId node = next_peer_ == config_.peers.size() ? config_.self : config_.peers[next_peer_];
   const auto bytes = static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(sender.queue_bytes(node), quota_.quota().bytes));
+      std::min<std::uint64_t>(sender.queue_bytes(node), geometry_.transmit_arena_bytes));
   std::atomic<std::uint32_t>& shown = control().worth[node.value];
   if (shown.load(std::memory_order_relaxed) != bytes) shown.store(bytes, std::memory_order_relaxed);
 }
@@ -99,6 +99,8 @@ void Application::show_peers() {
 }
 
 void Application::publish() {
+  if (have_backlogs_changed_) [[unlikely]]
+    show_backlogs();
   const std::uint32_t head_before = shown_transmit_head_;
   const bool has_taken = transmit_head_ != head_before;
   const bool has_news = completion_tail_ != shown_completion_tail_ || receiving_.has_unpublished();

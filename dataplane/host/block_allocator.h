@@ -23,6 +23,7 @@
 
 #include "dataplane/base/check.h"
 #include "dataplane/base/copy_bytes.h"
+#include "dataplane/core/message.h"
 
 namespace ringroad::host {
 
@@ -61,9 +62,8 @@ class BlockAllocator {
   }
 
   // The size of the block for a payload of `bytes`.
-  static constexpr std::uint32_t block_bytes(std::uint32_t bytes) {
-    return bytes <= kBlockBytes ? kBlockBytes : std::bit_ceil(bytes);
-  }
+  static constexpr std::uint32_t block_bytes(std::uint32_t bytes) { return block_bytes_of(bytes); }
+  static_assert(block_bytes_of(0) == kBlockBytes);
 
   // The bits that are 0 in every offset. There is room for a block's order.
   static constexpr std::uint32_t kOrderMask = kBlockBytes - 1;
@@ -136,11 +136,34 @@ class BlockAllocator {
   }
 
   std::uint32_t arena_bytes() const { return blocks_ * kBlockBytes; }
-  // Of the blocks that are handed out. Looks at all caches, so that they need to keep no sum.
-  std::uint32_t bytes_in_use() const {
-    std::uint32_t used = blocks_ - listed_blocks_;
-    for (unsigned order = 0; order < kOrders; ++order) used -= caches_[order].count << order;
-    return used * kBlockBytes;
+  struct FreeBytes {
+    std::uint32_t all = 0, small = 0, large = 0;
+  };
+  // Of all free blocks, and of those with at least so many bytes. Blocks of up to that size are
+  // found, in any order, as long as their sum is no more. drain_caches() may make it more.
+  FreeBytes free_bytes(std::uint32_t small_bytes, std::uint32_t large_bytes) const {
+    FreeBytes free;
+    for (unsigned order = 0; order < kOrders; ++order) {
+      const std::uint32_t size = kBlockBytes << order;
+      const std::uint32_t bytes = (listed_[order] + caches_[order].count) * size;
+      free.all += bytes;
+      free.small += size >= small_bytes ? bytes : 0;
+      free.large += size >= large_bytes ? bytes : 0;
+    }
+    return free;
+  }
+  // At most kCacheDepthMax merges an order, each for a block that was released since the last time.
+  // Returns whether there were any.
+  bool drain_caches() {
+    bool any = false;
+    for (unsigned order = 0; order < kOrders; ++order) {
+      Cache& cache = caches_[order];
+      any = any || cache.count != 0;
+      while (cache.count != 0) {
+        merge(cache.offsets[cache.take(1) & cache.mask] / kBlockBytes, order);
+      }
+    }
+    return any;
   }
 
   // Whether it is known which blocks come next for `bytes`.
@@ -195,7 +218,7 @@ class BlockAllocator {
     if (heads_[order] != kNone) links_of(heads_[order]).previous = block;
     heads_[order] = block;
     free_order_[block] = static_cast<std::uint8_t>(order);
-    listed_blocks_ += 1U << order;
+    ++listed_[order];
   }
 
   void remove_free(std::uint32_t block, unsigned order) {
@@ -207,7 +230,7 @@ class BlockAllocator {
     }
     if (links.next != kNone) links_of(links.next).previous = links.previous;
     free_order_[block] = kNotFree;
-    listed_blocks_ -= 1U << order;
+    --listed_[order];
   }
 
   std::uint32_t take(unsigned order) {
@@ -235,23 +258,10 @@ class BlockAllocator {
     push_free(block, order);
   }
 
-  // At most kCacheDepthMax merges an order, each for a block that was released since the last time.
-  bool drain_caches() {
-    bool any = false;
-    for (unsigned order = 0; order < kOrders; ++order) {
-      Cache& cache = caches_[order];
-      any = any || cache.count != 0;
-      while (cache.count != 0) {
-        merge(cache.offsets[cache.take(1) & cache.mask] / kBlockBytes, order);
-      }
-    }
-    return any;
-  }
-
   std::uint32_t blocks_;
-  std::uint32_t listed_blocks_ = 0;       // of kBlockBytes, in the buddy lists
-  std::vector<Links> links_;              // of free blocks, by first block
-  std::vector<std::uint8_t> free_order_;  // of a free block's first; kNotFree elsewhere
+  std::array<std::uint32_t, kOrders> listed_{};  // blocks in each buddy list
+  std::vector<Links> links_;                     // of free blocks, by first block
+  std::vector<std::uint8_t> free_order_;         // of a free block's first; kNotFree elsewhere
   std::array<std::uint32_t, kOrders> heads_{};
   std::array<Cache, kOrders> caches_;
 };

@@ -326,7 +326,6 @@ bool HostServer::on_mapped(Client& client, const Mapped& mapped) {
                                       .self = config_.self,
                                       .peers = config_.peers,
                                       .message_bytes_max = config_.limits.message_bytes_max,
-                                      .quota_percent = config_.limits.application_quota_percent,
                                       .never_rings = client.never_rings,
                                       .bell = client.bell.get(),
                                       .notice = notice_bell_.get(),

@@ -16,6 +16,7 @@ namespace ringroad::host {
 
 struct LaneRings {
   Line<std::uint32_t> receive_tail, return_tail;
+  ReaderCounts reader;
   std::array<ReceiveDescriptor, kReceiveSlots> descriptors;
   std::array<std::uint32_t, kReceiveSlots> tickets;  // of those descriptors; they wrap
   std::array<std::uint32_t, kReceiveSlots> returns;

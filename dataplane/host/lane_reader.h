@@ -48,6 +48,7 @@ class LaneReader {
   }
   void pop(std::uint32_t lane, std::size_t count) {
     heads_[lane] += static_cast<std::uint32_t>(count);
+    area_.rings(lane).reader.received.store(heads_[lane], std::memory_order_relaxed);
   }
 
   // The lane's lcore sees it after publish_returns().

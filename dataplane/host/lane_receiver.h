@@ -1,11 +1,7 @@
 // A program on an io lcore that is not its home: it only receives there, into that lane's ring.
-// Owned by that lcore.
-//
-// A program's doorbell wakes only its home. So a full ring is retried by the clock, and less often
-// the longer it has been full.
+// Owned by that lcore. A program's doorbell wakes only its home, so here flow control looks for
+// space by the clock.
 #pragma once
-
-#include <algorithm>
 
 #include "dataplane/core/endpoint.h"
 #include "dataplane/host/receive_ring.h"
@@ -20,26 +16,14 @@ class alignas(kCacheLineBytes) LaneReceiver final : public Endpoint {
       : reader_(reader), is_pinned_(is_pinned), ring_(area, lane, reader) {}
   ReceiveRing& ring() { return ring_; }
 
-  DeliverResult on_message(const InboundMessage& message) override {
-    was_offered_ = true;
-    return ring_.put(message);
-  }
+  DeliverResult on_message(const InboundMessage& message) override { return ring_.put(message); }
   std::size_t on_messages(const InboundBurst& burst) override {
     return ring_.put(burst, is_pinned_ && distance_.is_far());
   }
-  bool has_room(std::uint32_t length) override {
-    was_offered_ = true;
-    return ring_.has_room(length);
-  }
-  std::optional<Occupancy> occupancy() override { return ring_.occupancy(); }
-  void on_held_back() override {
-    was_offered_ = true;
-    ring_.note_refusal();
-  }
+  Inbox* inbox() override { return &ring_; }
   void on_outcome(NodeId /*peer*/, std::uint64_t /*token*/, Outcome /*outcome*/) override {}
 
-  std::uint32_t poll(Nanos now, Sender& /*sender*/) override {
-    now_ = now;
+  std::uint32_t poll(Nanos /*now*/, Sender& /*sender*/) override {
     if (ring_.slots_in_use() == 0) return 0;
     (void)distance_.read([this] { return ring_.return_tail(); });
     return ring_.take_returns();
@@ -47,22 +31,15 @@ class alignas(kCacheLineBytes) LaneReceiver final : public Endpoint {
   void publish() override {
     if (!ring_.has_unpublished()) return;
     ring_.publish();
-    delivered_at_ = now_;
     full_fence();
     reader_.wake();
   }
   bool arm() override { return true; }
-  void disarm() override { was_offered_ = false; }
-  Nanos next_deadline() const override {
-    if (!was_offered_ || !ring_.is_stalled()) return kNever;
-    return now_ + std::clamp((now_ - delivered_at_) / 2, microseconds(50), milliseconds(5));
-  }
+  void disarm() override {}
 
  private:
   RingReader& reader_;
   const bool is_pinned_;
-  bool was_offered_ = false;  // a message, since the latest sleep
-  Nanos now_, delivered_at_;
   CoreDistance distance_;
   ReceiveRing ring_;
 };

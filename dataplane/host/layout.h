@@ -27,11 +27,12 @@
 #include <type_traits>
 
 #include "dataplane/base/limits.h"
+#include "dataplane/core/inbox.h"
 
 namespace ringroad::host {
 
-inline constexpr std::size_t kKernelsNameMax = 16;     // with its final 0
-inline constexpr std::size_t kFullReceiversMax = 128;  // of which a program is told
+inline constexpr std::size_t kKernelsNameMax = 16;  // with its final 0
+inline constexpr std::size_t kFullFlowsMax = 256;   // of which a program is told
 
 // A message on its way out. `offset` and `length` lie within the transmit arena. Four descriptors
 // share a cache line: between two cores a message costs by the line.
@@ -97,7 +98,7 @@ struct ReceiveDescriptor {
   std::uint32_t from() const { return rest >> kFromShift; }
 
   // A slot and its generation. The generation shows when a slot is returned twice.
-  static constexpr unsigned kSlotBits = 11, kGenerationBits = 10;
+  static constexpr unsigned kSlotBits = 13, kGenerationBits = 8;
   static constexpr unsigned kHandleBits = kSlotBits + kGenerationBits;
   static constexpr unsigned kFromShift = 24;
 
@@ -164,14 +165,26 @@ struct alignas(kCacheLineBytes) VerdictLine {
   std::atomic<std::uint32_t> wants_stamps;
   // Not 0: the program's core and the dataplane's are near each other (CoreDistance).
   std::atomic<std::uint32_t> is_near;
-  // Not 0: some messages wait for their receivers (ChannelControl::waiting). Then the count of
-  // `full` receivers and one more.
-  std::atomic<std::uint32_t> lines;
+  // Not 0: the program has backlogs (ChannelControl::waiting). Then the count of `full` flows and
+  // one more.
+  std::atomic<std::uint32_t> backlogs;
   // Not 0: the node has so many io lcores, and the segment a receive ring for each (lane_layout.h).
   // Written before the offer. Always 0 with one lcore.
   std::atomic<std::uint32_t> lanes;
   std::atomic<std::uint32_t> home;  // the io lcore that serves the program
 };
+
+// Of one receive ring. The dataplane reads and writes this line only while it is short of space.
+struct alignas(kCacheLineBytes) ReaderCounts {
+  std::atomic<std::uint32_t> received;  // messages, by the program; wraps
+  std::atomic<std::uint64_t> missed;    // live messages, by the dataplane
+};
+
+constexpr std::uint64_t full_flow(std::uint32_t node, std::uint32_t priority, std::uint32_t type) {
+  return std::uint64_t{node} << 40 | std::uint64_t{priority} << 32 | type;
+}
+// Added to it: the receiver has stopped.
+inline constexpr std::uint64_t kFlowStopped = std::uint64_t{1} << 63;
 
 struct ChannelControl {
   ApplicationIndices application;
@@ -186,13 +199,14 @@ struct ChannelControl {
   char kernels[kKernelsNameMax];
   // By node id: how many bytes without outcome are worth having toward it. Advisory, too.
   std::atomic<std::uint32_t> worth[kNodesMax + 1];
-  // By node id: messages, and bytes of their blocks, that wait for receivers without room
-  // (core/receiver_lines.h). They count for no quota. Node 0 has the sums.
+  // By node id: the messages of backlogs (core/inbox.h), and the bytes of their blocks. They count
+  // for no quota.
   struct Waiting {
     std::atomic<std::uint32_t> messages, bytes;
   } waiting[kNodesMax + 1];
-  // Receivers that get nothing more until some of that has gone: a node << 32, and a type.
-  std::atomic<std::uint64_t> full[kFullReceiversMax];
+  // Flows that get nothing more until some of their backlog has gone: see full_flow().
+  std::atomic<std::uint64_t> full[kFullFlowsMax];
+  ReaderCounts reader;
 };
 static_assert(std::is_standard_layout_v<ChannelControl>);
 static_assert(std::atomic<std::uint32_t>::is_always_lock_free);
@@ -213,8 +227,9 @@ inline constexpr std::uint32_t kTransmitUnits = 4'096;
 // A unit ends in at most one completion, and as many may wait to be read: 2 * kTransmitUnits. The
 // dataplane takes no descriptor that could make it overflow.
 inline constexpr std::uint32_t kCompletionRing = 2 * kTransmitUnits;
-// Delivered and not yet returned. The receive and return rings are as long, so neither overflows.
-inline constexpr std::uint32_t kReceiveSlots = 2'048;
+// Delivered and not yet returned, or promised to senders. The receive and return rings are as long,
+// so neither overflows.
+inline constexpr std::uint32_t kReceiveSlots = 8'192;
 static_assert(kReceiveSlots == 1U << ReceiveDescriptor::kSlotBits);
 static_assert(kTransmitUnits <= 1U << 16, "a token is 16 bits");
 static_assert(kNodesMax + 1 < kTransmitUnits);
@@ -244,6 +259,7 @@ constexpr std::uint32_t round_up(std::uint32_t value, std::uint32_t to) {
 }
 
 // `arena_bytes` each direction, at most 1 GB, and never less than four of the largest messages.
+// The receive arena has the space for starter credit besides.
 constexpr ChannelGeometry channel_geometry(std::uint32_t arena_bytes,
                                            std::uint32_t message_bytes_max) {
   constexpr std::uint32_t kPage = 4096;
@@ -261,8 +277,8 @@ constexpr ChannelGeometry channel_geometry(std::uint32_t arena_bytes,
   g.transmit_arena = round_up(g.return_ring + returns_bytes, kPage);
   g.transmit_arena_bytes = arena;
   g.receive_arena = g.transmit_arena + arena;
-  g.receive_arena_bytes = arena;
-  g.segment_bytes = std::uint64_t{g.receive_arena} + arena;
+  g.receive_arena_bytes = arena + kStarterSpace.bytes;
+  g.segment_bytes = std::uint64_t{g.receive_arena} + g.receive_arena_bytes;
   return g;
 }
 

@@ -9,7 +9,7 @@ receive_ring_lib = static_library('ringroad_receive_ring', 'receive_ring.cc',
   dependencies: base_dep)
 host_lib = static_library('ringroad_host',
   'application.cc', 'application_batches.cc', 'application_bursts.cc',
-  'application_lines.cc', 'application_peers.cc',
+  'application_backlogs.cc', 'application_peers.cc',
   'application_notes.cc', 'application_view.cc', 'host_places.cc', 'host_requests.cc',
   'host_server.cc',
   cpp_args: fast_path_arguments,

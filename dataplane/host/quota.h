@@ -1,6 +1,5 @@
 // How much of an application's sending capacity is out toward each node, and how much may be. The
-// library asks before it commits a message and the dataplane again when it takes it. The
-// library lowers the limit as other messages use the pool, so the dataplane never refuses it.
+// library asks before it commits a message.
 #pragma once
 
 #include <algorithm>
@@ -30,18 +29,7 @@ class QuotaLedger {
  public:
   explicit QuotaLedger(Quota quota) : quota_(quota) {}
 
-  // `node` is below or at kNodesMax, `length` at most the largest message.
-  bool has_room(std::uint16_t node, std::uint32_t length) const {
-    return used_[node].messages < quota_.messages &&
-           used_[node].bytes + BlockAllocator::block_bytes(length) <= quota_.bytes;
-  }
-  void take(std::uint16_t node, std::uint32_t length) {
-    take_many(node, {1, BlockAllocator::block_bytes(length)});
-  }
-  void give_back(std::uint16_t node, std::uint32_t length) {
-    give_back_many(node, {1, BlockAllocator::block_bytes(length)});
-  }
-  // Messages and bytes of whole blocks at once.
+  // Messages, and the bytes of their blocks. `node` is at most kNodesMax.
   void take_many(std::uint16_t node, Quota share) {
     used_[node].messages += share.messages;
     used_[node].bytes += share.bytes;

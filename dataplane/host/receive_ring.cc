@@ -24,6 +24,7 @@ ReceiveRing::ReceiveRing(std::byte* segment, const ChannelGeometry& geometry, Ri
     : reader_(reader),
       shared_tail_(reinterpret_cast<ChannelControl*>(segment)->dataplane.receive_tail),
       return_tail_(reinterpret_cast<ChannelControl*>(segment)->application.return_tail),
+      counts_(reinterpret_cast<ChannelControl*>(segment)->reader),
       receive_ring_(reinterpret_cast<ReceiveDescriptor*>(segment + geometry.receive_ring)),
       return_ring_(reinterpret_cast<std::uint32_t*>(segment + geometry.return_ring)),
       receive_arena_(segment + geometry.receive_arena),
@@ -35,6 +36,7 @@ ReceiveRing::ReceiveRing(const LaneArea& area, std::size_t lane, RingReader& rea
     : reader_(reader),
       shared_tail_(area.rings(lane).receive_tail.value),
       return_tail_(area.rings(lane).return_tail.value),
+      counts_(area.rings(lane).reader),
       receive_ring_(area.rings(lane).descriptors.data()),
       return_ring_(area.rings(lane).returns.data()),
       tickets_(area.rings(lane).tickets.data()),
@@ -55,27 +57,26 @@ std::uint32_t ReceiveRing::allocate(std::uint32_t length) {
   if (free_slot_count_ == 0) take_returns();
   const std::uint32_t offset =
       free_slot_count_ == 0 ? BlockAllocator::kNone : receive_blocks_.allocate(length);
-  if (offset == BlockAllocator::kNone) note_refusal();
+  if (offset == BlockAllocator::kNone) await_space(true);
   return offset;
 }
 
-bool ReceiveRing::has_room(std::uint32_t length) {
-  if (reader_.is_broken()) return true;  // it refuses for good
-  const std::uint32_t offset = allocate(length);
-  if (offset != BlockAllocator::kNone) receive_blocks_.release(offset, length);
-  return offset != BlockAllocator::kNone;
-}
-
-std::optional<Occupancy> ReceiveRing::occupancy() {
+std::optional<Space> ReceiveRing::space(std::uint32_t block_bytes, std::uint64_t bytes_wanted) {
   take_returns();
   if (reader_.is_broken()) return std::nullopt;
-  const auto fill = [](std::uint64_t used, std::uint64_t all) {
-    return static_cast<std::uint32_t>(used * Occupancy::kFull / all);
+  // Starter credit is for small blocks, which are cut from large ones only when they run out.
+  const auto look = [&] {
+    const auto free = receive_blocks_.free_bytes(kSmallBlockBytes, block_bytes);
+    return Space{.used = {slots_in_use(), receive_blocks_.arena_bytes() - free.all},
+                 .free_messages = std::int64_t{free_slot_count_} - kStarterSpace.messages,
+                 .free_bytes = std::min<std::int64_t>(
+                     free.large, std::int64_t{free.small} - kStarterSpace.bytes),
+                 .bytes_max = receive_blocks_.arena_bytes() - kStarterSpace.bytes,
+                 .released = return_head_};
   };
-  return Occupancy{
-      .fill = std::max(fill(slots_in_use(), kReceiveSlots),
-                       fill(receive_blocks_.bytes_in_use(), receive_blocks_.arena_bytes())),
-      .released = return_head_};
+  const Space space = look();
+  const bool is_short = space.free_bytes < static_cast<std::int64_t>(bytes_wanted);
+  return is_short && receive_blocks_.drain_caches() ? look() : space;
 }
 
 DeliverResult ReceiveRing::put(const InboundMessage& message) {

@@ -49,7 +49,7 @@ class RingReader {
   Line<std::uint32_t> ticket_{};
 };
 
-class ReceiveRing {
+class ReceiveRing final : public Inbox {
  public:
   // The only ring of a segment, or that of one lane. The memory and the reader outlive it.
   ReceiveRing(std::byte* segment, const ChannelGeometry& geometry, RingReader& reader);
@@ -58,19 +58,27 @@ class ReceiveRing {
   // As those of Endpoint. `is_far`: the reader's core (CoreDistance).
   DeliverResult put(const InboundMessage& message);
   std::size_t put(const InboundBurst& burst, bool is_far);
-  bool has_room(std::uint32_t length);
-  std::optional<Occupancy> occupancy();
-  void note_refusal() {
+
+  std::optional<Space> space(std::uint32_t block_bytes, std::uint64_t bytes_wanted) override;
+  bool has_read_all() const override {
+    return counts_.received.load(std::memory_order_relaxed) == receive_tail_;
+  }
+  void await_space(bool is_blocking) override {
     stalled_ = true;
+    if (is_blocking) add(refusals_);
+  }
+  void on_missed() override {
+    counts_.missed.fetch_add(1, std::memory_order_relaxed);
     add(refusals_);
   }
+
   bool has_unpublished() const { return published_tail_ != receive_tail_; }
   void publish();
 
   std::uint32_t take_returns();
   std::uint32_t return_tail() const { return return_tail_.load(std::memory_order_acquire); }
   bool has_returns() const { return return_tail() != return_head_; }
-  bool is_stalled() const { return stalled_; }  // the latest delivery found no room
+  bool is_stalled() const { return stalled_; }  // something has waited since the latest delivery
   std::uint32_t slots_in_use() const { return kReceiveSlots - free_slot_count_; }
   // From any thread.
   void add_counts_to(ChannelCounts& sum);
@@ -95,6 +103,7 @@ class ReceiveRing {
   RingReader& reader_;
   std::atomic<std::uint32_t>& shared_tail_;
   const std::atomic<std::uint32_t>& return_tail_;
+  ReaderCounts& counts_;
   ReceiveDescriptor* const receive_ring_;
   const std::uint32_t* const return_ring_;
   std::uint32_t* const tickets_ = nullptr;

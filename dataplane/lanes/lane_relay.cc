@@ -11,7 +11,8 @@ namespace ringroad {
 LaneRelay::LaneRelay(Loop& home, Loop& lane, Sender& node)
     : home_(home), lane_(lane), node_(node), free_(kSlots) {
   std::iota(free_.rbegin(), free_.rend(), Slot{0});
-  waiting_.reserve(kQueues);  // at start
+  waiting_.reserve(kQueues);    // at start
+  untold_.reserve(2 * kSlots);  // at start
 }
 
 // ---- the home lcore ----
@@ -34,6 +35,13 @@ std::uint32_t LaneRelay::send(std::span<const OutboundMessage> flow) {
 
 std::uint32_t LaneRelay::poll_home(std::span<Endpoint* const> programs) {
   std::uint32_t reported = 0;
+  for (auto changed = backlogs_.peek(); !changed.empty(); changed = backlogs_.peek()) {
+    for (const Backlog& backlog : changed) {
+      if (Endpoint* const program = programs[backlog.owner]) program->on_backlog(backlog);
+    }
+    backlogs_.pop(changed.size());
+    reported += static_cast<std::uint32_t>(changed.size());
+  }
   for (auto ended = ended_.peek(); !ended.empty(); ended = ended_.peek()) {
     std::array<OutboundMessage, kBurst> burst;
     const Outcome outcome = ended.front().outcome;
@@ -65,8 +73,12 @@ std::uint32_t LaneRelay::poll_lane() {
     sent_.pop(sent.size());
   }
   const std::uint32_t offered = offer();
-  if (ended_.publish()) home_.wake();
-  return offered;
+  const auto told = std::ranges::find_if_not(
+      untold_, [this](const Backlog& backlog) { return backlogs_.push(backlog); });
+  untold_.erase(untold_.begin(), told);
+  const bool has_backlogs = backlogs_.publish();
+  if (ended_.publish() || has_backlogs) home_.wake();
+  return offered + static_cast<std::uint32_t>(untold_.size());
 }
 
 void LaneRelay::append(Queue& queue, Slot slot) {
@@ -109,6 +121,11 @@ std::uint32_t LaneRelay::offer(Queue& queue) {
 
 void LaneRelay::on_outcome(std::uint64_t token, Outcome outcome) {
   RR_CHECK(token < kSlots && ended_.push({static_cast<Slot>(token), outcome}));
+}
+
+void LaneRelay::on_backlog(const Backlog& backlog) {
+  std::erase_if(untold_, [&](const Backlog& earlier) { return earlier.is_of_flow(backlog); });
+  untold_.push_back(backlog);  // has room
 }
 
 void LaneRelay::cancel(std::uint16_t owner) {

@@ -33,25 +33,26 @@ class LaneRelay {
   }
   // Publishes what was sent. Reports outcomes to `programs`, which are by index. Returns how many.
   std::uint32_t poll_home(std::span<Endpoint* const> programs);
-  bool has_outcomes() const { return !ended_.empty(); }
+  bool has_outcomes() const { return !ended_.empty() || !backlogs_.empty(); }
 
   // ---- the lane's lcore
 
   // Takes new messages, offers them, and publishes outcomes. Returns how many left their queues.
   std::uint32_t poll_lane();
-  bool has_messages() const { return !sent_.empty(); }
+  bool has_messages() const { return !sent_.empty() || !untold_.empty(); }
   // Offers waiting messages to the node. Returns how many left their queues.
   std::uint32_t offer();
   // With the token that the node was given.
   void on_outcome(std::uint64_t token, Outcome outcome);
+  void on_backlog(const Backlog& backlog);
   // Ends the waiting messages of a program as not sent.
   void cancel(std::uint16_t owner);
 
  private:
   using Slot = std::uint16_t;
   static constexpr Slot kSlots = 16'384, kNoSlot = kSlots;
-  // A peer and priority gets this share of what the others leave. Its receiver may be halted.
-  static constexpr std::uint32_t kShare = 8;
+  // A peer and priority gets this share of what the others leave. Its receivers may be halted.
+  static constexpr std::uint32_t kShare = 2;
   static constexpr std::size_t kQueues = (kNodesMax + 1) * kPriorities, kBurst = 64;
 
   struct Ended {
@@ -75,6 +76,7 @@ class LaneRelay {
   // Between the two.
   LcoreRing<Slot, kSlots> sent_;
   LcoreRing<Ended, kSlots> ended_;
+  LcoreRing<Backlog, 256> backlogs_;
   std::array<OutboundMessage, kSlots> messages_;
   std::array<std::atomic<std::uint64_t>, kNodesMax + 1> queue_bytes_{};
 
@@ -84,6 +86,7 @@ class LaneRelay {
 
   // The lane's.
   alignas(kCacheLineBytes) std::vector<Queue*> waiting_;  // those that are not empty
+  std::vector<Backlog> untold_;                           // the latest of each flow, oldest first
   std::array<Queue, kQueues> queues_;
   std::array<Slot, kSlots> next_{};  // in its queue
 };

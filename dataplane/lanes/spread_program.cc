@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "dataplane/core/receiver_lines.h"
-
 namespace ringroad {
 namespace {
 
@@ -18,9 +16,8 @@ class Guest final : public Endpoint {
   std::size_t on_messages(const InboundBurst& burst) override {
     return receiver_.on_messages(burst);
   }
-  bool has_room(std::uint32_t length) override { return receiver_.has_room(length); }
-  std::optional<Occupancy> occupancy() override { return receiver_.occupancy(); }
-  void on_held_back() override { receiver_.on_held_back(); }
+  Inbox* inbox() override { return receiver_.inbox(); }
+  void on_backlog(const Backlog& backlog) override { relay_->on_backlog(backlog); }
   void on_outcome(NodeId /*peer*/, std::uint64_t token, Outcome outcome) override {
     relay_->on_outcome(token, outcome);
   }
@@ -83,9 +80,7 @@ std::uint32_t SpreadProgram::send_flow(std::span<const OutboundMessage> flow, Se
   FlowLane& way = flows_[peer.value][priority];
   const bool is_up = home_.is_up(way.lane(), peer);
   if (!way.may_send(wanted_lane(peer), is_up, now_)) {
-    // A line ends with the session that has its gate.
-    const bool ends_line = (flow.front().marks & kMarkInLine) != 0 && !is_up;
-    refusal = ends_line ? SendResult::kNotConnected : SendResult::kQueueFull;
+    refusal = SendResult::kQueueFull;
     return 0;
   }
   std::uint32_t accepted = 0;
@@ -114,10 +109,6 @@ void SpreadProgram::on_outcomes(std::span<const OutboundMessage> messages, Outco
     way.on_ended(static_cast<std::uint32_t>(flow.size()));
     // By then the peer has noticed, too, that the lane's session is over.
     if (outcome == Outcome::kUnknown) way.stay_until(now_ + home_.node().dead_after() * 2);
-    // Messages wait in a line, and its gate is on this lane (core/receiver_gates.h).
-    if (is_returned(outcome) || (flow.back().marks & kMarkInLine) != 0) {
-      way.stay_until(now_ + ReceiverLines::kForgotten);
-    }
   });
   program_.on_outcomes(messages, outcome);
 }

@@ -30,9 +30,8 @@ class SpreadProgram final : public Endpoint, private Sender {
   std::size_t on_messages(const InboundBurst& burst) override {
     return program_.on_messages(burst);
   }
-  bool has_room(std::uint32_t length) override { return program_.has_room(length); }
-  std::optional<Occupancy> occupancy() override { return program_.occupancy(); }
-  void on_held_back() override { program_.on_held_back(); }
+  Inbox* inbox() override { return program_.inbox(); }
+  void on_backlog(const Backlog& backlog) override { program_.on_backlog(backlog); }
   // Only messages within the node end alone.
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override {
     program_.on_outcome(peer, token, outcome);
@@ -57,8 +56,8 @@ class SpreadProgram final : public Endpoint, private Sender {
     return refusal;
   }
   std::uint32_t send_burst(std::span<const OutboundMessage> messages, SendResult& refusal) override;
-  std::size_t deliver_local(const InboundBurst& burst) override {
-    return node_.deliver_local(burst);
+  std::size_t deliver_local(std::uint16_t owner, const InboundBurst& burst) override {
+    return node_.deliver_local(owner, burst);
   }
   NodeId self() const override { return node_.self(); }
   std::span<const NodeId> peers() const override { return node_.peers(); }

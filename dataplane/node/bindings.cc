@@ -8,7 +8,6 @@ namespace ringroad {
 
 BindResult Bindings::bind(std::uint16_t index, MessageType type, BindMode mode) {
   RR_CHECK(index < kEndpointsMax);
-  ++changes_;
   if (mode == BindMode::kCatchAll) {
     if (catch_all_ != kFree && catch_all_ != index) return BindResult::kTaken;
     catch_all_ = index;
@@ -26,21 +25,10 @@ BindResult Bindings::bind(std::uint16_t index, MessageType type, BindMode mode) 
   return mode == BindMode::kExclusive ? BindResult::kTaken : share(slot, index);
 }
 
-std::uint16_t Bindings::only_receiver() const {
-  std::uint16_t only = catch_all_;
-  for (const Slot& slot : slots_) {
-    if (slot.receiver == kFree || slot.receiver == only) continue;
-    if (only != kFree) return kFree;
-    only = slot.receiver;
-  }
-  return only;
-}
-
 bool Bindings::unbind(std::uint16_t index, MessageType type, BindMode mode) {
   RR_CHECK(index < kEndpointsMax);
   if (mode == BindMode::kCatchAll) {
     if (catch_all_ != index) return false;
-    ++changes_;
     catch_all_ = kFree;
     return true;
   }
@@ -52,7 +40,6 @@ bool Bindings::unbind(std::uint16_t index, MessageType type, BindMode mode) {
 
 void Bindings::unbind_all(std::uint16_t index) {
   if (catch_all_ == index) {
-    ++changes_;
     catch_all_ = kFree;
   }
   for (std::size_t i = 0; i < kSlots;) {
@@ -80,7 +67,6 @@ BindResult Bindings::share(Slot& slot, std::uint16_t index) {
 
 // Takes a receiver away. Whether that was the last, and the slot is erased.
 bool Bindings::leave(std::size_t i, std::uint16_t index) {
-  ++changes_;
   Slot& slot = slots_[i];
   if (slot.receiver == index) {
     erase(i);

@@ -73,21 +73,7 @@ class Bindings {
   bool unbind(std::uint16_t index, MessageType type, BindMode mode);
   void unbind_all(std::uint16_t index);
 
-  // Calls visit(endpoints) for each type that several are bound to with kShared. Looks at all.
-  template <typename Visit>
-  void for_each_shared(Visit&& visit) const {
-    for (const Slot& slot : slots_) {
-      const bool has_several = slot.receiver >= kEndpointsMax && slot.receiver != kFree;
-      if (has_several && slot.mode == BindMode::kShared)
-        visit(sets_[slot.receiver - kEndpointsMax]);
-    }
-  }
-
   std::size_t types() const { return types_; }
-  // The one endpoint that is bound to anything; 0xffff: there are others, or none. Looks at all.
-  std::uint16_t only_receiver() const;
-  // Grows when anything changes.
-  std::uint64_t changes() const { return changes_; }
 
  private:
   // Twice the types, so that a probe ends after a step or two.
@@ -123,7 +109,6 @@ class Bindings {
   std::array<EndpointSet, kSetsMax> sets_{};  // an empty one is free
   std::uint16_t catch_all_ = kFree;
   std::size_t types_ = 0;
-  std::uint64_t changes_ = 0;
 };
 
 }  // namespace ringroad

@@ -1,10 +1,9 @@
 // Delivers arriving messages and outcomes to the endpoints of a node, by the types that these are
-// bound to. Also delivers messages between them. Pure.
+// bound to. Also delivers messages between them. It keeps the account of their credit. Pure.
 //
 // Owned by the io lcore of its node; nothing is allocated after construction.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <span>
@@ -13,11 +12,8 @@
 #include "dataplane/base/limits.h"
 #include "dataplane/core/endpoint.h"
 #include "dataplane/core/local_service.h"
-#include "dataplane/core/receiver_gates.h"
+#include "dataplane/flow/receive_ledger.h"
 #include "dataplane/node/bindings.h"
-#include "dataplane/node/live_patience.h"
-#include "dataplane/node/receiver_ids.h"
-#include "dataplane/node/receiver_turns.h"
 
 namespace ringroad {
 
@@ -27,7 +23,7 @@ struct DeliveryStatistics {
   std::uint64_t missed = 0;  // live messages, once for each subscriber that was skipped
 };
 
-class Delivery {
+class Delivery final : flow::ReceiveLedger::Node {
  public:
   // Indices of endpoints, behind those of programs.
   static constexpr std::uint16_t kSystemIndex = kEndpointsMax;
@@ -36,8 +32,14 @@ class Delivery {
   // echoes (host/control_protocol.h).
   static constexpr MessageType kConsensusMessage{3};
 
-  Delivery(NodeId self, std::uint32_t message_bytes_max)
-      : self_(self), message_bytes_max_(message_bytes_max) {}
+  // `memory` outlives it; null: the heap.
+  Delivery(NodeId self, std::uint32_t message_bytes_max, TableMemory* memory = nullptr)
+      : self_(self), message_bytes_max_(message_bytes_max), ledger_(*this, memory) {}
+
+  NodeId self() const { return self_; }
+  flow::ReceiveLedger& ledger() { return ledger_; }
+  // The round trip to a peer, which should be renewed now and then.
+  void set_round_trip(NodeId peer, Nanos time) { round_trips_[peer.value] = time; }
 
   // Programs: `index` is below kEndpointsMax. The caller ends the endpoint's messages to peers
   // before detach().
@@ -58,28 +60,21 @@ class Delivery {
   [[nodiscard]] BindResult bind(std::uint16_t index, MessageType type, BindMode mode);
   bool unbind(std::uint16_t index, MessageType type, BindMode mode);
 
-  // Names the line in which this node's messages of that type wait. It is below kEndpointsMax only
-  // if one program gets them and shares no type: then it is that program's index.
-  static constexpr std::uint16_t kNobody = 0xffff;
-  std::uint16_t receiver_of(MessageType type) const;
+  // As Sender::receiver_of().
+  std::uint16_t receiver_of(MessageType type) const { return receivers_of(type).one(); }
 
   // A message of an endpoint to this node. Delivers it and reports its outcome before it returns. A
   // busy receiver refuses it as a full queue would (kQueueFull).
   [[nodiscard]] SendResult send(const OutboundMessage& message);
-  // As Sender::deliver_local().
-  [[nodiscard]] std::size_t send_burst(const InboundBurst& burst);
+  // As Sender::deliver_local(), for the first messages, which cost so much. Returns the cost of
+  // those that were delivered.
+  [[nodiscard]] Amount send_burst(const InboundBurst& burst, Amount cost);
   // A reply of the local service to a program. kNoReceiver: the program is gone.
   [[nodiscard]] DeliverResult answer(std::uint16_t owner, const InboundMessage& message);
 
-  // Once a pass, before any message. And when to look again at one that waits for its program.
-  void begin_pass(Nanos now) {
-    gates_.begin_pass(now);
-    turns_.begin_pass(now);
-  }
-  Nanos next_deadline() const {
-    return std::min(
-        {gates_.next_deadline(), turns_.next_deadline(), patience_.next_deadline(gates_.now())});
-  }
+  // Once a pass, before any message.
+  void begin_pass(Nanos now) { ledger_.begin_pass(now); }
+  Nanos next_deadline() const { return ledger_.next_deadline(); }
 
   // Messages of peers, as LinkSink hands them over.
   [[nodiscard]] DeliverResult on_message(const InboundMessage& message) {
@@ -92,8 +87,7 @@ class Delivery {
   // The link's session has ended, and with it all messages that some receivers still lack.
   void forget_peer(NodeId peer) {
     from_peers_[peer.value].fill({});
-    gates_.forget_peer(peer);
-    turns_.forget_peer(peer);
+    ledger_.forget_peer(peer);
   }
 
   // From now on, messages of peers wait undelivered, those of priority 0 aside. What some of its
@@ -108,6 +102,10 @@ class Delivery {
     if (Endpoint* endpoint = endpoints_[messages.front().owner]) {
       endpoint->on_outcomes(messages, outcome);
     }
+  }
+
+  void on_backlog(const Backlog& backlog) {
+    if (Endpoint* endpoint = endpoints_[backlog.owner]) endpoint->on_backlog(backlog);
   }
 
   const DeliveryStatistics& statistics() const { return statistics_; }
@@ -127,25 +125,24 @@ class Delivery {
     return is_service_type(type) ? Receivers{} : bindings_.find(type);
   }
   DeliverResult deliver(const InboundMessage& message, Partial& partial);
-  bool is_only_receiver(std::uint16_t index);
-  DeliverResult deliver_alone(const InboundMessage& message, std::uint16_t receiver);
-  ReceiverTurns::Flow flow_of(const InboundMessage& message) const;
-  std::size_t offer_in_turn(const InboundBurst& burst, std::uint16_t receiver);
-  DeliverResult offer_in_turn(const InboundMessage& message, std::uint16_t receiver);
-  void note_refusal(const InboundMessage& message, std::size_t receiver, bool is_returned);
-  EndpointSet find_full(const InboundMessage& message, const EndpointSet& receivers);
-  DeliverResult deliver_shared(const InboundMessage& message, Partial& partial,
-                               const EndpointSet& receivers);
+  DeliverResult deliver_to(const InboundMessage& message, Partial& partial,
+                           const EndpointSet& receivers);
+  bool finds_space(const InboundMessage& message, EndpointSet& receivers);
+  void note_missed(MessageType type, const EndpointSet& skipped);
+  Amount deliver_burst(const InboundBurst& burst, Amount cost);
+
+  flow::ReceiveLedger::Route route_of(MessageType type) const override {
+    return {receivers_of(type).all(), bindings_.is_live(type)};
+  }
+  Inbox* inbox_of(std::size_t program) const override { return inboxes_[program]; }
+  Nanos round_trip(NodeId node) const override { return round_trips_[node.value]; }
 
   const NodeId self_;
   const std::uint32_t message_bytes_max_;
   Bindings bindings_;
-  ReceiverGates gates_;
-  ReceiverTurns turns_;
-  ReceiverIds ids_;
-  LivePatience patience_;
-  std::uint16_t only_receiver_ = kNobody;  // as of so many changes of the bindings
-  std::uint64_t only_receiver_of_ = 0;
+  flow::ReceiveLedger ledger_;
+  std::array<Nanos, kNodesMax + 1> round_trips_{};
+  std::array<Inbox*, kEndpointsMax> inboxes_{};
   std::array<Endpoint*, kEndpointsMax + 2> endpoints_{};
   EndpointSet attached_;  // programs
   bool is_leaving_ = false;

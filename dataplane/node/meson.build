@@ -5,11 +5,11 @@ report_dep = declare_dependency(link_with: report_lib,
   dependencies: [base_dep, core_dep, net_dep, absl_status_dep])
 
 # The endpoints of a node. Pure.
-delivery_lib = static_library('ringroad_delivery', 'bindings.cc', 'delivery.cc',
-  'live_patience.cc', 'receiver_ids.cc', 'receiver_turns.cc',
+delivery_lib = static_library('ringroad_delivery', 'bindings.cc', 'delivery.cc', 'router.cc',
   cpp_args: fast_path_arguments,
-  override_options: hot_options, dependencies: [base_dep, core_dep])
-delivery_dep = declare_dependency(link_with: delivery_lib, dependencies: [base_dep, core_dep])
+  override_options: hot_options, dependencies: [base_dep, core_dep, flow_dep])
+delivery_dep = declare_dependency(link_with: delivery_lib,
+  dependencies: [base_dep, core_dep, flow_dep])
 
 # The node; nothing of the machine.
 node_deps = [loop_dep, delivery_dep, aead_dep, kernels_dep, host_dep, net_dep, dpdk_dep,

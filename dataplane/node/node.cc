@@ -11,7 +11,6 @@
 #include "dataplane/base/add_counters.h"
 #include "dataplane/base/check.h"
 #include "dataplane/node/link_limits.h"
-#include "dataplane/node/mapped_tables.h"
 #include "dataplane/node/node_impl.h"
 #include "drivers/frame_bytes.h"
 
@@ -42,7 +41,8 @@ Node::Impl::Impl(const NodeConfig& node_config, Port& port, rte_mempool* mempool
                               node_config.security.suite == AeadSuite::kAes256GcmRandomNonce)
                   : nullptr),
       first_port(port, mempool, stack_config(node_config, port), now),
-      delivery(node_config.local_node.node_id, node_config.limits.message_bytes_max) {
+      delivery(node_config.local_node.node_id, node_config.limits.message_bytes_max,
+               &ledger_tables) {
   RR_CHECK(rte_pktmbuf_data_room_size(pool) >=
            RTE_PKTMBUF_HEADROOM + frame_bytes(port.capabilities().mtu));
   pass_time = started = now;
@@ -127,30 +127,49 @@ Node::Impl::~Impl() {
 // ---- sending ----
 
 [[gnu::hot]] SendResult Node::Impl::send(const OutboundMessage& message) {
-  if (message.to == self()) return delivery.send(message);
-  Peer* peer = find_peer(message.to);
-  if (peer == nullptr) return SendResult::kNoSuchNode;
-  if (is_leaving && message.priority.value != 0) [[unlikely]]
-    return SendResult::kNotConnected;
-  return peer->link->offer(message);
+  SendResult refusal = SendResult::kAccepted;
+  (void)send_burst({&message, 1}, refusal);
+  return refusal;
 }
 
-std::uint32_t Node::Impl::send_burst(std::span<const OutboundMessage> messages,
-                                     SendResult& refusal) {
+[[gnu::hot]] std::uint32_t Node::Impl::send_burst(std::span<const OutboundMessage> messages,
+                                                  SendResult& refusal) {
   std::uint32_t accepted = 0;
-  while (accepted < messages.size()) {
-    const auto rest = messages.subspan(accepted);
-    Peer* peer = find_peer(rest.front().to);
-    if (peer == nullptr || is_leaving) [[unlikely]] {
-      refusal = send(rest.front());
-      if (refusal != SendResult::kAccepted) break;
-      ++accepted;
-      continue;
-    }
-    accepted += peer->link->offer_burst(rest, refusal);
+  for (refusal = SendResult::kAccepted;
+       accepted < messages.size() && refusal == SendResult::kAccepted;) {
+    std::uint32_t length_max = 0;
+    refusal = fault_of(messages[accepted], length_max);
     if (refusal != SendResult::kAccepted) break;
+    accepted += router.send(messages.subspan(accepted), length_max, refusal);
   }
   return accepted;
+}
+
+// Why no credit could help the message. Otherwise `length_max` is its destination's limit.
+SendResult Node::Impl::fault_of(const OutboundMessage& message, std::uint32_t& length_max) const {
+  const Peer* const peer = find_peer(message.to);
+  if (peer == nullptr && message.to != self()) return SendResult::kNoSuchNode;
+  if (message.priority.value >= kPriorities) return SendResult::kBadPriority;
+  if (peer != nullptr &&
+      (peer->link->state() != LinkState::kUp || (is_leaving && message.priority.value != 0))) {
+    return SendResult::kNotConnected;
+  }
+  length_max = peer == nullptr ? config.limits.message_bytes_max : peer->link->message_bytes_max();
+  return message.length > length_max ? SendResult::kTooLarge : SendResult::kAccepted;
+}
+
+std::uint32_t Node::Impl::offer(std::span<const OutboundMessage> messages, SendResult& refusal) {
+  Link& link = *find_peer(messages.front().to)->link;
+  if (messages.size() > 1) return link.offer_burst(messages, refusal);
+  refusal = link.offer(messages.front());
+  return refusal == SendResult::kAccepted ? 1 : 0;
+}
+
+void Node::Impl::note_credit(NodeId id, bool is_urgent) {
+  Peer* const peer = find_peer(id);
+  if (peer == nullptr) return;
+  peer->link->note_credit(is_urgent);
+  delivery.set_round_trip(id, peer->link->statistics().smoothed_rtt);
 }
 
 bool Node::Impl::is_connected(NodeId id) const {
@@ -193,7 +212,7 @@ void Node::Impl::on_link_state(NodeId id, LinkState state) {
   if (peer == nullptr) return;
   peer->since = pass_time;
   peer->watch = {};
-  delivery.forget_peer(id);
+  router.on_link_state(id, state == LinkState::kUp);
   ++changes;
 }
 
@@ -213,6 +232,7 @@ void Node::attach(std::uint16_t index, Endpoint& endpoint) {
 
 void Node::detach(std::uint16_t index) {
   for (Impl::Peer& peer : impl_->peers_) peer.link->forget_owner(index);
+  impl_->router.forget_owner(index);
   impl_->delivery.detach(index);
   impl_->list_endpoints();
 }
@@ -302,6 +322,7 @@ std::unique_ptr<Link> Node::remove_peer(NodeId id) {
   Impl::Peer* peer = impl_->find_peer(id);
   if (peer == nullptr) return nullptr;
   std::unique_ptr<Link> link = std::move(peer->link);
+  impl_->router.on_link_state(id, false);
   impl_->removed_links.add(link->statistics());
   impl_->peers_.erase(impl_->peers_.begin() + impl_->peer_index[id.value]);
   impl_->index_peers();

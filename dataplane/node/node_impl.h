@@ -14,8 +14,10 @@
 #include "dataplane/net/source_shares.h"
 #include "dataplane/net/stack.h"
 #include "dataplane/node/delivery.h"
+#include "dataplane/node/mapped_tables.h"
 #include "dataplane/node/node.h"
 #include "dataplane/node/node_wire.h"
+#include "dataplane/node/router.h"
 #include "dataplane/node/spare_buffers.h"
 
 struct rte_mbuf;
@@ -23,7 +25,7 @@ struct rte_mempool;
 
 namespace ringroad {
 
-struct Node::Impl final : Sender, LinkSink, DatagramsSink {
+struct Node::Impl final : Sender, LinkSink, DatagramsSink, Router::Links {
   // A port with its queue. The second one stands in the loop beside the
   // node, so that its packets end a sleep, too.
   struct NodePort final : Pollable {
@@ -60,8 +62,8 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
   // Sender
   SendResult send(const OutboundMessage& message) override;
   std::uint32_t send_burst(std::span<const OutboundMessage> messages, SendResult& refusal) override;
-  std::size_t deliver_local(const InboundBurst& messages) override {
-    return delivery.send_burst(messages);
+  std::size_t deliver_local(std::uint16_t owner, const InboundBurst& messages) override {
+    return router.deliver_local(owner, messages);
   }
   NodeId self() const override { return config.local_node.node_id; }
   std::span<const NodeId> peers() const override { return peer_ids; }
@@ -69,6 +71,12 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
   std::uint16_t receiver_of(MessageType type) const override { return delivery.receiver_of(type); }
   std::uint64_t queue_bytes(NodeId peer) override;
   Backpressure backpressure(NodeId peer, Priority priority) const override;
+
+  SendResult fault_of(const OutboundMessage& message, std::uint32_t& length_max) const;
+
+  // Router::Links
+  std::uint32_t offer(std::span<const OutboundMessage> messages, SendResult& refusal) override;
+  void note_credit(NodeId id, bool is_urgent) override;
 
   // LinkSink
   DeliverResult on_message(const InboundMessage& message) override {
@@ -78,10 +86,22 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
     return delivery.on_messages(messages);
   }
   void on_outcome(const OutboundMessage& message, Outcome outcome) override {
-    delivery.on_outcomes({&message, 1}, outcome);
+    router.on_outcomes({&message, 1}, outcome);
   }
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override {
-    delivery.on_outcomes(messages, outcome);
+    router.on_outcomes(messages, outcome);
+  }
+  void on_offer(NodeId peer, bool has_credit) override { router.on_offer(peer, has_credit); }
+  void on_note(const InboundMessage& message) override { router.on_note(message); }
+  bool poll_credit(NodeId peer, CreditRecord& record) override {
+    return router.poll_credit(peer, record);
+  }
+  void on_credit(NodeId peer, const CreditRecord& record, std::uint64_t packet_number) override {
+    router.on_credit(peer, record, packet_number);
+  }
+  void on_credit_lost(NodeId peer) override { router.on_credit_lost(peer); }
+  void on_cancelled(NodeId peer, Priority priority) override {
+    router.on_cancelled(peer, priority);
   }
   void release_frame(std::uintptr_t handle) override;
   const std::byte* copy_frame(std::span<const std::byte> frame, std::uintptr_t& handle) override;
@@ -162,7 +182,9 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink {
   const SpareBuffers spare_buffers;
   const std::unique_ptr<AeadLibrary> library;  // null: frames are plain
   NodePort first_port;
+  MappedTables ledger_tables;
   Delivery delivery;
+  Router router{delivery, *this, &ledger_tables};
   // Its endpoints in a row, which ends with null. Each pass visits them twice, and a search among
   // all places shows in the time of a round trip.
   std::array<Endpoint*, kEndpointsMax + 3> endpoints{};

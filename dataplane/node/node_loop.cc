@@ -208,7 +208,7 @@ std::uint32_t Node::Impl::poll_endpoints(Nanos now) {
   for (Peer& peer : peers_) {
     if (peer.link->has_stalled()) work += peer.link->redeliver(now);
   }
-  return work;
+  return work + router.poll();
 }
 
 // Returns whether any was due that can't wait for the next pass.
@@ -282,9 +282,10 @@ void Node::leave() {
 }
 
 bool Node::has_left() const {
-  return std::ranges::all_of(impl_->peers_, [](const Impl::Peer& peer) {
-    return peer.link->state() != LinkState::kUp || peer.link->is_settled();
-  });
+  return !impl_->router.expects_credit() &&
+         std::ranges::all_of(impl_->peers_, [](const Impl::Peer& peer) {
+           return peer.link->state() != LinkState::kUp || peer.link->is_settled();
+         });
 }
 
 // Says goodbye on every link. What is in flight ends as unknown if leave() did not come before.

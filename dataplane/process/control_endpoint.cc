@@ -29,7 +29,6 @@ host::ControlResult result_of(Outcome outcome) {
     case Outcome::kNoReceiver:
       return host::ControlResult::kNoReceiver;
     case Outcome::kUnknown:
-    case Outcome::kReturned:  // of no message at this priority
       return host::ControlResult::kUnknown;
   }
   return host::ControlResult::kUnknown;

@@ -31,6 +31,7 @@ MAY_INCLUDE = {
     "dataplane/kernels": BASE,
     # Only the interface of kernels: a link is handed their functions.
     "dataplane/core": BASE + ["dataplane/kernels/kernels.h"],
+    "dataplane/flow": BASE + ["dataplane/core"],
     "dataplane/net": BASE,
     # It checks that a link can hold the longest message, and names the default sockets.
     "dataplane/config": SYSTEM + CONFIG + ["dataplane/core/aead.h", "dataplane/core/aead_suite.h",
@@ -54,8 +55,8 @@ MAY_INCLUDE = {
                                   "consensus/machine", "consensus/service"],
     "dataplane/loop": SYSTEM + CONFIG + ["dataplane/host/spin.h"],
     "dataplane/node": SYSTEM + CONFIG + ["dataplane/aead", "dataplane/core", "dataplane/host",
-                                         "dataplane/kernels", "dataplane/loop", "dataplane/net",
-                                         "drivers", "hugepages"],
+                                         "dataplane/flow", "dataplane/kernels", "dataplane/loop",
+                                         "dataplane/net", "drivers", "hugepages"],
     "dataplane/lanes": SYSTEM + CONFIG + ["dataplane/core", "dataplane/loop", "dataplane/net",
                                           "dataplane/host", "dataplane/node", "drivers/port.h"],
     "dataplane/process": ["dataplane", "drivers", "hugepages"],
@@ -103,7 +104,7 @@ MAY_INCLUDE = {
     "perf": [""],
 }
 
-PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
+PURE = ["dataplane/base", "dataplane/core", "dataplane/flow", "dataplane/net", "consensus/core",
         "consensus/byzantine", "consensus/client", "consensus/machine", "control/core",
         "consensus/agent", "consensus/forward", "consensus/service", "tools/ringroad-gateway/core"]
 

@@ -110,7 +110,7 @@ unit_programs = {
     'dependencies': [host_test_deps],
     'sources': ['../../consensus/machine/answer.cc', '../../dataplane/client/base64.cc'],
     'tests': {
-      'host-application': ['host', ['application', 'lane_rings', 'turns']],
+      'host-application': ['host', ['application', 'lane_rings']],
       'host-client': ['host', ['batch', 'client_attach', 'client_crash', 'client_fork', 'client',
         'client_wait', 'local', 'options', 'spin_lock']],
       'host-control': ['host', ['control']],

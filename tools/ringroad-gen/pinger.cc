@@ -107,7 +107,7 @@ std::uint32_t Echo::poll(Sender& sender) {
   std::uint32_t sent = 0;
   while (sent < waiting_.size()) {
     const SendResult result = sender.send(waiting_[sent]);
-    if (result == SendResult::kQueueFull || result == SendResult::kQuotaFull) break;
+    if (result == SendResult::kQueueFull) break;
     if (result != SendResult::kAccepted) {
       // The sender of the ping is gone, or takes no message of that size. It notices by its own
       // timeout.

@@ -255,7 +255,7 @@ std::uint32_t TrafficRole::send_reports(Nanos now, Sender& sender) {
     return 0;
   }
   const SendResult result = send_control(sender, due.to, kReportOffset, slot, due.bytes);
-  const bool try_again = result == SendResult::kQueueFull || result == SendResult::kQuotaFull;
+  const bool try_again = result == SendResult::kQueueFull;
   if (!try_again) sink_->on_report_sent(due, now);
   return 1;
 }
@@ -284,7 +284,6 @@ bool TrafficRole::send_finish(PeerReport& peer, Sender& sender) {
       peer.finish_sent = true;
       return true;
     case SendResult::kQueueFull:
-    case SendResult::kQuotaFull:
       return false;
     default:
       peer.finish_sent = peer.unreachable = true;

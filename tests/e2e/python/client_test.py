@@ -369,6 +369,22 @@ def test_numbers_that_are_none_are_refused(scene: harness.Scene) -> None:
     assert accepted == 1 and accepted.nodes == (2,), accepted
 
 
+def test_a_broadcast_waits_for_a_reader_that_is_behind(scene: harness.Scene) -> None:
+    first, second = open_pair(scene)
+    payload, sent = bytes(60_000), 0
+    while first.broadcast(TYPE, payload):
+        sent += 1
+
+    def read_all() -> None:
+        for _ in range(sent + 1_000):
+            assert len(second.receive(60).payload) == len(payload)
+
+    reader = threading.Thread(target=read_all)
+    reader.start()
+    assert [first.broadcast(TYPE, payload, timeout=60) for _ in range(1_000)] == [1] * 1_000
+    reader.join()
+
+
 def test_errors_tell_peer_queue_and_reason(scene: harness.Scene) -> None:
     import ringroad
     first, _ = open_pair(scene)  # nobody reads

@@ -36,7 +36,7 @@ class CheckingSender final : public Sender {
     flight.push_back(message);
     return SendResult::kAccepted;
   }
-  std::size_t deliver_local(const InboundBurst& burst) override {
+  std::size_t deliver_local(std::uint16_t, const InboundBurst& burst) override {
     for (const auto payload : burst.payloads) {
       RR_CHECK(payload.size() <= kMessageBytesMax);
       RR_CHECK(payload.data() >= arena && payload.data() + payload.size() <= arena + kArena);
@@ -70,7 +70,6 @@ struct World {
                                    .self = NodeId{1},
                                    .peers = {NodeId{2}, NodeId{3}},
                                    .message_bytes_max = kMessageBytesMax,
-                                   .quota_percent = 50,
                                    .bell = bell.ringer.get(),
                                    .notice = notice.get()};
     application = std::make_unique<Application>(config, geometry, std::move(*segment));

@@ -367,12 +367,13 @@ TEST_F(NodeLanes, ATracedProgramTakesLaneZeroWhereTheTraceIs) {
   expect_all_delivered();
 }
 
-// Sends what the test says to program 0 of node 2, as program 0. That is by lane 1.
-class NodeLanesWithReturns : public NodeLanes {
+// Program 0 of node 1, whose home is lane 1, sends to program 0 of node 2, which has no space.
+class NodeLanesWithAFullReceiver : public NodeLanes {
  protected:
   struct Sending final : Endpoint {
     DeliverResult on_message(const InboundMessage&) override { return DeliverResult::kNoReceiver; }
-    void on_outcome(NodeId, std::uint64_t, Outcome told) override { outcome = told; }
+    void on_outcome(NodeId, std::uint64_t token, Outcome) override { ended.push_back(token); }
+    void on_backlog(const Backlog& told) override { backlog = told; }
     std::uint32_t poll(Nanos, Sender& node) override {
       sender = &node;
       return 0;
@@ -385,61 +386,62 @@ class NodeLanesWithReturns : public NodeLanes {
     RecordingEndpoint other_lanes;
 
     Sender* sender = nullptr;
-    Outcome outcome{};
+    std::vector<std::uint64_t> ended;
+    Backlog backlog;
+  };
+  struct Full final : Endpoint, Inbox {
+    DeliverResult on_message(const InboundMessage&) override { return DeliverResult::kDelivered; }
+    void on_outcome(NodeId, std::uint64_t, Outcome) override {}
+    std::uint32_t poll(Nanos, Sender&) override { return 0; }
+    void publish() override {}
+    bool arm() override { return true; }
+    void disarm() override {}
+    Endpoint* on_lane(std::size_t) override { return this; }
+    Inbox* inbox() override { return this; }
+    std::optional<Space> space(std::uint32_t, std::uint64_t) override { return shown; }
+    bool has_read_all() const override { return false; }
+    void await_space(bool) override {}
+    void on_missed() override {}
+
+    Space shown{.used = {1, 1 << 20}, .bytes_max = 1 << 20};
   };
 
-  NodeConfig config_of(std::uint16_t self, std::uint32_t lanes) override {
-    NodeConfig config = lanes_config(self, lanes);
-    config.takes_returns = true;
-    config.limits.dead_after_ms = 100;
-    return config;
-  }
   void SetUp() override {
     start();
-    halted_.busy = true;
     for (auto& host : hosts_) host->lanes().detach(0);
     hosts_[0]->attach(0, sending_);
-    hosts_[1]->attach(0, halted_);
-    const auto is_back = [&] {
-      (void)send(0);
-      return is_returned(sending_.outcome);
-    };
+    hosts_[1]->attach(0, full_);
     pass();
-    ASSERT_TRUE(run_until(is_back));
-    run_for(milliseconds(10));
   }
   void TearDown() override { hosts_ = {}; }  // before their programs
-  SendResult send(std::uint8_t marks) {
-    return sending_.sender->send({.to = NodeId{2},
-                                  .type = LaneHost::type_of(0),
-                                  .priority = Priority{1},
-                                  .marks = marks,
-                                  .length = kBytes,
-                                  .payload = payload_.data()});
+  void send(MessageType type, std::uint64_t token) {
+    ASSERT_EQ(sending_.sender->send({.to = NodeId{2},
+                                     .type = type,
+                                     .priority = Priority{1},
+                                     .length = kBytes,
+                                     .payload = payload_.data(),
+                                     .token = token}),
+              SendResult::kAccepted);
   }
 
-  static constexpr std::uint32_t kBytes = 2'000;
+  static constexpr std::uint32_t kBytes = 5'000;  // too long for starter credit
   std::array<std::byte, kBytes> payload_{};
   Sending sending_;
-  RecordingEndpoint halted_;
+  Full full_;
   test::QuietTrace trace_;
 };
 
-TEST_F(NodeLanesWithReturns, AFlowWithALineStaysWhereItsGateIs) {
-  hosts_[0]->lanes().first().set_trace(&trace_, true);
+TEST_F(NodeLanesWithAFullReceiver, ARelayedProgramSeesItsBacklogAndOtherMessagesPassIt) {
+  hosts_[0]->lanes().first().set_trace(&trace_, true);  // so it sends by lane 0
   pass();
-  ASSERT_EQ(send(0), SendResult::kAccepted);
-  EXPECT_EQ(lanes_in_use(*cable_), std::set{1});
-  run_for(seconds(1));
-  ASSERT_EQ(send(0), SendResult::kAccepted);
-  EXPECT_EQ(lanes_in_use(*cable_), std::set{0});
-}
-
-TEST_F(NodeLanesWithReturns, ALineEndsWithItsLaneAndNothingOvertakesIt) {
-  lose_lane(1);
-  ASSERT_TRUE(run_until([&] { return hosts_[0]->lanes_up() < kLanes; }));
-  EXPECT_EQ(send(0), SendResult::kQueueFull);
-  EXPECT_EQ(send(kMarkInLine | kMarkBeginsLine), SendResult::kNotConnected);
+  send(LaneHost::type_of(0), 1);
+  send(MessageType{123'456}, 2);
+  ASSERT_TRUE(run_until([&] { return sending_.backlog.is_stopped; }));
+  EXPECT_EQ(sending_.backlog.amount.messages, 1U);
+  EXPECT_EQ(sending_.ended, (std::vector<std::uint64_t>{2}));
+  full_.shown = {.free_messages = 2'048, .free_bytes = 1 << 20, .bytes_max = 1 << 20, .released = 1};
+  ASSERT_TRUE(run_until([&] { return sending_.ended.size() == 2; }));
+  EXPECT_EQ(sending_.backlog.amount.messages, 0U);
 }
 
 class NodeLanesOnTwoPorts : public NodeLanes {

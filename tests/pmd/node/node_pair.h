@@ -56,7 +56,6 @@ struct RecordingEndpoint final : Endpoint {
 
 inline NodeConfig node_config(std::uint16_t self, std::uint16_t peer) {
   NodeConfig config;
-  config.takes_returns = false;  // the endpoints of these tests are no programs
   config.local_node.node_id = NodeId{self};
   config.local_node.bind_address = Ipv4Address{0x0a4d0000u + self};
   config.cluster_nodes.push_back(

@@ -11,6 +11,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/config/config.h"
 #include "dataplane/host/application.h"
+#include "dataplane/host/quota.h"
 #include "dataplane/host/socket.h"
 #include "dataplane/host/socket_path.h"
 #include "tests/unit/host/fake_node.h"
@@ -70,13 +71,7 @@ TEST(BlockAllocator, NeverHandsOutOverlappingBlocksAndMergesThemAllBack) {
 }
 
 TEST(Quota, AllowsOneOfTheLargestMessagesHoweverSmall) {
-  QuotaLedger ledger{Quota::of(1, 1024 * 1024, 64 * 1024)};
-  EXPECT_TRUE(ledger.has_room(5, 64 * 1024));
-  ledger.take(5, 64 * 1024);
-  EXPECT_FALSE(ledger.has_room(5, 0));
-  EXPECT_TRUE(ledger.has_room(6, 64 * 1024));
-  ledger.give_back(5, 64 * 1024);
-  EXPECT_TRUE(ledger.has_room(5, 64 * 1024));
+  EXPECT_EQ(Quota::of(1, 1024 * 1024, 64 * 1024).bytes, 64U * 1024);
 }
 
 TEST(SocketPath, IsTheOneTheConfigurationFillsIn) {
@@ -104,9 +99,6 @@ class ByHand : public ::testing::Test {
   void SetUp() override {
     ASSERT_TRUE(make_bell(bell_));
     notice_ = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-    start(100);
-  }
-  void start(std::uint32_t quota_percent) {
     geometry_ = channel_geometry(kArena, 4'096);
     auto segment = SharedSegment::create("ringroad-test", geometry_.segment_bytes);
     ASSERT_TRUE(segment.ok() && segment->map().ok());
@@ -115,13 +107,10 @@ class ByHand : public ::testing::Test {
                                    .self = NodeId{1},
                                    .peers = {NodeId{2}, NodeId{3}},
                                    .message_bytes_max = 4'096,
-                                   .quota_percent = quota_percent,
                                    .bell = bell_.ringer.get(),
                                    .notice = notice_.get()};
-    if (application_ != nullptr) node_.detach(0);
     application_ = std::make_unique<Application>(config, geometry_, std::move(*segment));
     node_.attach(0, *application_);
-    tail_ = completion_head_ = returned_ = 0;
   }
   void put(std::uint16_t to, std::uint32_t length, std::uint64_t token, std::uint8_t priority = 4,
            std::uint64_t peers = 0, std::uint8_t flags = 0) {
@@ -155,12 +144,20 @@ class ByHand : public ::testing::Test {
     returns[returned_++] = received()[index].handle();
     control().application.return_tail.store(returned_);
   }
+  // Receives all that the node delivers, and releases nothing.
+  void read_and_hold() {
+    for (int i = 0; i < 100; ++i) {
+      node_.poll(now_ = now_ + milliseconds(1));
+      control().reader.received.store(control().dataplane.receive_tail.load());
+    }
+  }
   ChannelControl& control() { return *reinterpret_cast<ChannelControl*>(data_); }
   static std::uint8_t refusal(SendResult result) {
     return static_cast<std::uint8_t>(kRefused + static_cast<std::uint8_t>(result));
   }
 
   FakeNode node_{NodeId{1}, {NodeId{2}, NodeId{3}}};
+  Nanos now_;
   BellPair bell_;
   FileDescriptor notice_;
   ChannelGeometry geometry_{};
@@ -230,19 +227,6 @@ TEST_F(ByHand, PeersThatComeAndGoAreShownAndHeededAtOnce) {
   EXPECT_EQ(ended[3], refusal(SendResult::kNoSuchNode));
   EXPECT_EQ(control().peers[3][1].load(), 0);
   EXPECT_EQ(control().peers[4][1].load(), kPeerKnown | kPeerConnected);
-}
-
-TEST_F(ByHand, TheQuotaHoldsAgainstALibraryThatIgnoresIt) {
-  start(25);
-  node_.peer(2).answers = false;
-  for (std::uint64_t i = 0; i < 20; ++i) put(2, 4'096, 2 * i);
-  put(3, 4'096, 100);
-  node_.poll(Nanos{});
-  const auto read = completions();
-  ASSERT_EQ(read.size(), 5U);  // 16 blocks of 4 KB are a quarter of 256 KB
-  for (std::size_t i = 0; i < 4; ++i) EXPECT_EQ(read[i].result, refusal(SendResult::kQuotaFull));
-  EXPECT_EQ(read[4].token, 100U);
-  EXPECT_EQ(read[4].result, static_cast<std::uint8_t>(Outcome::kDelivered));
 }
 
 TEST_F(ByHand, WhatFindsTheQueueFullWaitsInOrderAndBehindItAllElseOfItsPriority) {
@@ -438,10 +422,10 @@ TEST_F(ByHand, ABurstThatFillsTheReceiverWaitsAndKeepsItsOrder) {
   node_.bind(0, MessageType{7}, BindMode::kExclusive);
   constexpr std::uint32_t kRoom = kArena / 4'096, kCount = kRoom + 20;
   for (std::uint32_t i = 0; i < kCount; ++i) put(1, 4'096 - i, i);
-  node_.poll(Nanos{});
+  read_and_hold();
   EXPECT_EQ(control().dataplane.receive_tail.load(), kRoom);
   for (std::uint32_t i = 0; i < kRoom; ++i) give_back(i);
-  for (int i = 0; i < 3; ++i) node_.poll(Nanos{});
+  read_and_hold();
   ASSERT_EQ(control().dataplane.receive_tail.load(), kCount);
   for (std::uint32_t i = 0; i < kCount; ++i) EXPECT_EQ(received()[i].length, 4'096 - i);
   std::uint32_t ended = 0;
@@ -450,23 +434,24 @@ TEST_F(ByHand, ABurstThatFillsTheReceiverWaitsAndKeepsItsOrder) {
   EXPECT_EQ(application_->slots_in_use(), 20U);
 }
 
-TEST_F(ByHand, BurstsWaitWhileTheReceiverHoldsAllSlotsAndThenKeepTheirOrder) {
+TEST_F(ByHand, BurstsWaitWhileTheReceiverHoldsAFullQueueAndThenKeepTheirOrder) {
   node_.bind(0, MessageType{7}, BindMode::kExclusive);
-  constexpr std::uint32_t kMore = kLocalBurst + 8;
-  for (std::uint32_t i = 0; i < kReceiveSlots; ++i) {
-    put(1, 0, i);
-    if (i % kTransmitBurst == kTransmitBurst - 1) node_.poll(Nanos{});
+  std::uint32_t sent = 0;
+  while (sent == application_->slots_in_use()) {
+    for (std::uint32_t i = 0; i < kLocalBurst; ++i, ++sent) put(1, sent % 64, sent);
+    read_and_hold();
+    (void)completions();
   }
-  ASSERT_EQ(application_->slots_in_use(), kReceiveSlots) << "empty ones, too, as documented";
-  for (std::uint32_t i = 0; i < kMore; ++i) put(1, 1 + i, i);
-  node_.poll(Nanos{});
-  EXPECT_EQ(control().dataplane.receive_tail.load(), kReceiveSlots);
+  const std::uint32_t held = application_->slots_in_use();
+  ASSERT_GE(held, flow::ReceiveLedger::kQueueMessages) << "as documented";
+  EXPECT_LT(held, 2 * flow::ReceiveLedger::kQueueMessages);
   EXPECT_GT(application_->counts().receive_busy, 0U);
-  for (std::uint32_t i = 0; i < kReceiveSlots; ++i) give_back(i);
-  for (int i = 0; i < 3; ++i) node_.poll(Nanos{});
-  ASSERT_EQ(control().dataplane.receive_tail.load(), kReceiveSlots + kMore);
-  for (std::uint32_t i = 0; i < kMore; ++i) EXPECT_EQ(received()[i].length, 1 + i);
-  EXPECT_EQ(application_->slots_in_use(), kMore);
+  EXPECT_EQ(control().waiting[1].messages.load(), sent - held);
+  for (std::uint32_t i = 0; i < held; ++i) give_back(i);
+  read_and_hold();
+  ASSERT_EQ(control().dataplane.receive_tail.load(), sent);
+  for (std::uint32_t i = 0; i < sent; ++i) ASSERT_EQ(received()[i].length, i % 64);
+  EXPECT_EQ(control().verdict.backlogs.load(), 0U);
   EXPECT_EQ(application_->counts().violations, 0U);
 }
 

@@ -78,22 +78,6 @@ TEST_F(Batches, ArriveInOrderAmongOtherMessagesAndGiveBackTheirQuota) {
   node_.resume();
 }
 
-TEST_F(Batches, AreSentAgainInOrderWhenTheReceiverReturnsThem) {
-  FakePeer& peer = node_.node.peer(2);
-  node_.pause();
-  ASSERT_EQ(send(100, 255), 100u);
-  peer.answers_together = 64;
-  peer.outcome = static_cast<int>(returned_by(3));
-  node_.node.poll(monotonic_now());
-  ASSERT_TRUE(std::exchange(node_.node.sent, {}) == sent_);
-  peer.outcome = static_cast<int>(Outcome::kDelivered);
-  node_.resume();
-  EXPECT_EQ(statistics().delivered, 100u);
-  node_.pause();
-  EXPECT_TRUE(node_.node.sent == sent_);
-  node_.resume();
-}
-
 // The claims are 20 times the quota in all, so a leak on either side would block them.
 TEST_F(Batches, OfShortenedClaimsGiveBackTheQuotaThatTheyTook) {
   const dist_net_outgoing_t common{2, 7, 4, 0, 0, nullptr, 0, 0};

@@ -9,7 +9,6 @@
 #include <thread>
 #include <vector>
 
-#include "dataplane/client/broadcast_pacer.h"
 #include "dataplane/client/dist_net.h"
 #include "dataplane/host/send_stamp.h"
 #include "tests/unit/core/quiet_trace.h"
@@ -216,16 +215,17 @@ struct StalledPeers : testing::Test {
     EXPECT_EQ(dist_net_error_details().reason, reason);
     EXPECT_EQ(dist_net_error_details().limit, limit);
   }
-  // Broadcasts until one is refused. Only node 4 has outcomes, so no other event is left.
-  void broadcast_until_refused() {
-    while (client.send(DIST_NET_BROADCAST, 1, "news", DIST_NET_WANT_OUTCOME) == DIST_NET_SUCCESS) {
-      ASSERT_EQ(dist_net_accepted_nodes(), 0b1110U);
-      ASSERT_EQ(client.outcome().node, 4U);
-    }
-    EXPECT_EQ(dist_net_error_details().error, DIST_NET_WOULD_BLOCK);
-    EXPECT_EQ(dist_net_error_details().reason, DIST_NET_REASON_QUOTA_MESSAGES);
-    EXPECT_EQ(dist_net_error_details().node, 2U);
-    EXPECT_EQ(dist_net_accepted_nodes(), 0U);
+  // As if so many of the program's messages of type 1 waited for a receiver on that node.
+  void tell_backlog(std::uint16_t to, std::uint32_t messages, bool is_stopped) {
+    node.pause();
+    node.node.tell_backlog({.node = NodeId{to},
+                            .priority = Priority{4},
+                            .is_stopped = is_stopped,
+                            .type = MessageType{1},
+                            .owner = 0,
+                            .amount = {messages, messages * 64}});
+    node.node.poll(monotonic_now());
+    node.resume();
   }
   void TearDown() override { node.stop(); }
 
@@ -301,72 +301,47 @@ TEST_F(Priorities, LessUrgentBytesDoNotCountAsDelay) {
   }
 }
 
-TEST_F(StalledPeers, KeepBroadcastsFromAHealthyOneForOnePauseOnly) {
-  broadcast_until_refused();
-  dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, "news", 4, 0};
-  ASSERT_EQ(dist_net_send_within(client, &message, 1, 60'000'000), 1U);
-  for (std::uint32_t i = 0; i < kTransmitUnits; ++i) {
-    ASSERT_EQ(client.send(DIST_NET_BROADCAST, 1, "news", DIST_NET_WANT_OUTCOME), DIST_NET_SUCCESS)
-        << i << ": " << dist_net_last_error();
-    ASSERT_EQ(client.outcome().node, 4U);
-  }
-  EXPECT_EQ(dist_net_accepted_nodes(), 1U << 3);
-  EXPECT_EQ(dist_net_error_details().node, 2U);
-}
-
-TEST_F(StalledPeers, AtTheirLimitOfBytesAreWaitedForOnlyByASenderThatMayWait) {
-  const std::string payload(8'000, 'b');
-  fill(2, payload.size(), 1);
-  ASSERT_NE(dist_net_error_details().reason, DIST_NET_REASON_QUOTA_MESSAGES);
-  dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, payload.data(), payload.size(), 0};
-  ASSERT_EQ(dist_net_send(client, &message, 1), 1U);
-  EXPECT_EQ(dist_net_accepted_nodes(), 0b1100U);
-  // Node 2 is skipped at the timeout, or else when it has stalled. Neither can come early.
-  const Nanos began = monotonic_now();
-  for (const Nanos timeout : {milliseconds(5), seconds(60)}) {
-    ASSERT_EQ(dist_net_send_within(client, &message, 1, timeout.count / 1'000), 1U);
-    EXPECT_EQ(dist_net_accepted_nodes(), 0b1100U);
-    EXPECT_GE(monotonic_now() - began, std::min(timeout, client::BroadcastPacer::kPause));
+TEST_F(StalledPeers, AtAnyLimitRefuseABroadcastForAllNodes) {
+  for (const std::size_t size : {4U, 8'000U}) {
+    fill(size == 4 ? 2 : 3, size, 1);
+    const std::string payload(size, 'b');
+    dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, payload.data(), size, 0};
+    EXPECT_EQ(dist_net_send(client, &message, 1), 0U);
+    EXPECT_EQ(dist_net_send_within(client, &message, 1, 1'000), 0U);
+    EXPECT_EQ(dist_net_error_details().error, DIST_NET_WOULD_BLOCK);
+    EXPECT_EQ(dist_net_accepted_nodes(), 0U);
   }
 }
 
-TEST_F(StalledPeers, WhoseReaderIsStoppedAreNotWaitedForByABroadcast) {
-  node.pause();  // the test polls the node
-  node.node.peer(2).answers = true;
-  node.node.peer(2).outcome = static_cast<int>(returned_by(0));
-  while (client.send(2, 1, "unread") == DIST_NET_SUCCESS) node.node.poll(seconds(1));
-  ASSERT_EQ(dist_net_error_details().reason, DIST_NET_REASON_RECEIVER);
-  const auto refusals = [&] {
-    dist_net_statistics_t statistics{};
-    EXPECT_EQ(dist_net_get_statistics(client, &statistics), DIST_NET_SUCCESS);
-    return statistics.would_block;
-  };
-  const std::uint64_t before = refusals();
-  dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, "news", 4, 0};
-  ASSERT_EQ(dist_net_send_within(client, &message, 1, 60'000'000), 1U);
-  EXPECT_EQ(dist_net_accepted_nodes(), 0b1100U);
+TEST_F(StalledPeers, AreLeftOutOfABroadcastOnlyOnceTheirReaderHasStopped) {
+  tell_backlog(3, 256, false);
+  EXPECT_EQ(client.send(DIST_NET_BROADCAST, 1, "news"), DIST_NET_WOULD_BLOCK);
   EXPECT_EQ(dist_net_error_details().reason, DIST_NET_REASON_RECEIVER);
-  EXPECT_EQ(refusals() - before, 1U) << "each try counts, and the first one skips node 2";
+  EXPECT_EQ(client.send(DIST_NET_BROADCAST, 2, "another type"), DIST_NET_SUCCESS);
+  EXPECT_EQ(dist_net_accepted_nodes(), 0b1110U);
+
+  std::jthread stopper([this] { tell_backlog(3, 256, true); });
+  dist_net_outgoing_t message{DIST_NET_BROADCAST, 1, 4, 0, 0, "news", 4, 0};
+  ASSERT_EQ(dist_net_send_within(client, &message, 1, 60'000'000), 1U);
+  EXPECT_EQ(dist_net_accepted_nodes(), 0b1010U);
+  EXPECT_EQ(dist_net_error_details().reason, DIST_NET_REASON_RECEIVER);
+  EXPECT_EQ(dist_net_error_details().node, 3U);
 }
 
-TEST_F(StalledPeers, WakeAWaitingThreadAfterThePause) {
-  broadcast_until_refused();
-  while (client.send(DIST_NET_BROADCAST, 1, "news") != DIST_NET_SUCCESS) {
-    ASSERT_EQ(dist_net_wait(client, 60'000'000), DIST_NET_SUCCESS);
+TEST(Client, ARefusalOfSeveralNodesSaysToTryAgainWhateverTheirIds) {
+  for (const auto& [busy, down] : {std::pair<std::uint16_t, std::uint16_t>{2, 3}, {3, 2}}) {
+    NodeThread node;
+    node.node.peer(busy).answers = false;
+    node.node.peer(down).connected = false;
+    Client client{node.socket};
+    ASSERT_TRUE(eventually([&] {
+      return client.send(busy, 1, "news") != DIST_NET_SUCCESS &&
+             dist_net_error_details().reason == DIST_NET_REASON_QUOTA_MESSAGES;
+    }));
+    EXPECT_EQ(client.send(DIST_NET_BROADCAST, 1, "news"), DIST_NET_WOULD_BLOCK);
+    EXPECT_EQ(dist_net_error_details().node, busy);
+    node.stop();
   }
-  EXPECT_EQ(dist_net_accepted_nodes(), 1U << 3);
-}
-
-TEST_F(StalledPeers, WakeAnEventLoopAfterThePause) {
-  broadcast_until_refused();
-  pollfd events{dist_net_event_fd(client), POLLIN, 0};
-  while (client.send(DIST_NET_BROADCAST, 1, "news") != DIST_NET_SUCCESS) {
-    if (dist_net_arm(client)) {
-      ASSERT_EQ(::poll(&events, 1, 60'000), 1);
-    }
-    dist_net_disarm(client);
-  }
-  EXPECT_EQ(dist_net_accepted_nodes(), 1U << 3);
 }
 
 // Node 2 is slow, node 3 is far and answers a whole window at once, and node 4 keeps up.
@@ -384,30 +359,6 @@ TEST_F(UnequalPeers, AllGetEachBroadcastOfAFlood) {
     node.node.peer(3).answers_once = ++round % 40 == 0 ? kTransmitUnits : 1;
     node.node.poll(monotonic_now());
   }
-}
-
-TEST(BroadcastPacer, WaitsForAFarPeerAndOnceForAStalledOne) {
-  constexpr Nanos kPause = client::BroadcastPacer::kPause;
-  client::BroadcastPacer pacer;
-  Nanos now = seconds(1);
-  // Each window takes two round trips of 300 ms, as after a loss.
-  for (int window = 0; window < 10; ++window) {
-    EXPECT_TRUE(pacer.waits_for(2, 1'000, now));
-    now = now + milliseconds(600);
-    EXPECT_TRUE(pacer.waits_for(2, 1'000, now));
-    EXPECT_GT(pacer.retry_at(), now);
-    pacer.on_completed(2, 1'000);
-  }
-  EXPECT_TRUE(pacer.waits_for(2, 1'000, now));
-  EXPECT_TRUE(pacer.waits_for(2, 1'000, now + kPause - Nanos{1}));
-  EXPECT_EQ(pacer.retry_at(), now + kPause);
-  pacer.on_completed(3, 1);
-  EXPECT_FALSE(pacer.waits_for(2, 1'000, now + kPause));
-  pacer.on_completed(2, 499);
-  EXPECT_TRUE(pacer.is_stalled(2));
-  pacer.on_completed(2, 1);
-  EXPECT_FALSE(pacer.is_stalled(2));
-  EXPECT_TRUE(pacer.waits_for(2, 1'000, now + seconds(9)));
 }
 
 TEST(Client, AFullQueueIsWouldBlockWithPeerPriorityAndReason) {
@@ -553,6 +504,26 @@ TEST_F(OneProgram, AProgramThatDoesNotReleaseIsHeldBackAndLosesNothing) {
     return read == kMessages;
   })) << sent
       << " sent, " << read << " read";
+}
+
+TEST(Client, ALiveSubscriberThatHasStoppedIsToldHowManyItMissed) {
+  NodeThread node;
+  Client sender{node.socket}, subscriber{node.socket};
+  ASSERT_EQ(dist_net_bind(subscriber, 7, DIST_NET_BIND_LIVE), DIST_NET_SUCCESS);
+  constexpr std::uint64_t kMessages = 10'000;
+  dist_net_outgoing_t message{1, 7, 4, 0, 0, "news", 4, 0};
+  for (std::uint64_t i = 0; i < kMessages; ++i) {
+    ASSERT_EQ(dist_net_send_within(sender, &message, 1, 60'000'000), 1U);
+  }
+  std::uint64_t received = 0, missed = 0;
+  ASSERT_TRUE(eventually([&] {
+    for (dist_net_message_t one; dist_net_receive(subscriber, &one, 1) == 1; ++received) {
+      dist_net_release(subscriber, &one, 1);
+    }
+    return dist_net_get_missed(subscriber, &missed) == DIST_NET_SUCCESS &&
+           received + missed == kMessages;
+  }));
+  EXPECT_GT(missed, 0U);
 }
 
 TEST_F(OneProgram, TwoThreadsMaySendWhileAThirdReceives) {

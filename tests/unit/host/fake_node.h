@@ -19,7 +19,8 @@
 
 #include "dataplane/host/host_server.h"
 #include "dataplane/loop/loop_calls.h"
-#include "dataplane/node/delivery.h"
+#include "dataplane/node/mapped_tables.h"
+#include "dataplane/node/router.h"
 #include "dataplane/system/clock.h"
 #include "tests/temporary_directory.h"
 
@@ -83,10 +84,10 @@ class FakeRegistry final : public Endpoint, public LocalService {
   Delivery& delivery_;
 };
 
-class FakeNode final : public Sender {
+class FakeNode final : public Sender, Router::Links {
  public:
   FakeNode(NodeId self, std::vector<NodeId> peers)
-      : self_(self), peers_(std::move(peers)), delivery_(self, kMessageBytesMax) {
+      : self_(self), peers_(std::move(peers)), delivery_(self, kMessageBytesMax, &tables_) {
     for (const NodeId peer : peers_) states_.emplace(peer.value, std::make_unique<FakePeer>());
   }
 
@@ -116,11 +117,18 @@ class FakeNode final : public Sender {
     delivery_.for_each_endpoint([trace](Endpoint& endpoint) { endpoint.set_trace(trace); });
   }
 
+  // As if a receiver over there had no space. While the io thread is paused.
+  void tell_backlog(const Backlog& backlog) { delivery_.on_backlog(backlog); }
+
   FakePeer& peer(std::uint16_t node) { return *states_.at(node); }
 
   // --- Sender ---
   SendResult send(const OutboundMessage& message) override {
-    if (message.to == self_) return delivery_.send(message);
+    if (message.to == self_) {
+      SendResult refusal = SendResult::kAccepted;
+      (void)router_.send({&message, 1}, kMessageBytesMax, refusal);
+      return refusal;
+    }
     RR_CHECK(message.piece_count == 0);
     const auto found = states_.find(message.to.value);
     if (found == states_.end()) return SendResult::kNoSuchNode;
@@ -134,8 +142,8 @@ class FakeNode final : public Sender {
     flight.push_back(message);
     return SendResult::kAccepted;
   }
-  std::size_t deliver_local(const InboundBurst& burst) override {
-    const std::size_t delivered = delivery_.send_burst(burst);
+  std::size_t deliver_local(std::uint16_t owner, const InboundBurst& burst) override {
+    const std::size_t delivered = router_.deliver_local(owner, burst);
     delivered_by_bursts += delivered;
     return delivered;
   }
@@ -171,6 +179,7 @@ class FakeNode final : public Sender {
         at = flight.erase(at);
       }
     }
+    router_.forget_owner(index);
     delivery_.detach(index);
   }
   BindResult bind(std::uint16_t index, MessageType type, BindMode mode) {
@@ -184,6 +193,7 @@ class FakeNode final : public Sender {
     std::uint32_t work = 0;
     delivery_.begin_pass(now);
     delivery_.for_each_endpoint([&](Endpoint& endpoint) { work += endpoint.poll(now, *this); });
+    work += router_.poll();
     for (auto& [node, flight] : flights_) {
       FakePeer& peer = *states_.at(node);
       while (peer.answers && peer.answers_together != 0 && !flight.empty()) {
@@ -232,9 +242,15 @@ class FakeNode final : public Sender {
  private:
   static constexpr std::uint32_t kMessageBytesMax = 16 * 1024 * 1024;
 
+  // Its peers grant no credit, and their messages do not pass the router.
+  std::uint32_t offer(std::span<const OutboundMessage>, SendResult&) override { return 0; }
+  void note_credit(NodeId, bool) override {}
+
   NodeId self_;
   std::vector<NodeId> peers_;
+  MappedTables tables_;
   Delivery delivery_;
+  Router router_{delivery_, *this, &tables_};
 
  public:
   FakeRegistry registry{delivery_};

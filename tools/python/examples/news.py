@@ -22,8 +22,9 @@ async def read(node: ringroad.Node, count: int) -> None:
 async def tell(node: ringroad.Node, lines: list[str]) -> None:
     while lines and not all(node.peers.values()):
         await asyncio.sleep(0.1)
-    sent: int = sum(node.broadcast(NEWS, line.encode(), token=number)
-                    for number, line in enumerate(lines))
+    sent = 0
+    for number, line in enumerate(lines):
+        sent += await node.abroadcast(NEWS, line.encode(), token=number)
     # Messages that have not left when the program ends are lost.
     while sent > 0:
         sent -= len(await node.aoutcomes())

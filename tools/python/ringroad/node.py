@@ -196,17 +196,32 @@ class Node:
             raise last_error(self._attachment.library)
         del keeper
 
-    def broadcast(self, kind: int, payload: Buffer, *, priority: int = NORMAL,
-                  token: int | None = None) -> Accepted:
-        """Sends a copy to every other node. Returns the number of nodes it was accepted for, whose
-        `nodes` names them.
-
-        With a token, there is an outcome for each of them. While a slow node is at its limit of
-        messages, no node accepts it: try again. A node that has stalled is skipped after 650 ms."""
-        message, keeper = self._outgoing(BROADCAST, kind, payload, priority, token)
-        self._offer(message)
-        del keeper
+    def _offer_to_all(self, message: Outgoing) -> Accepted | None:
+        if not self._offer(message):
+            return None
         return Accepted.by(self._attachment.library.dist_net_accepted_nodes())
+
+    def broadcast(self, kind: int, payload: Buffer, *, priority: int = NORMAL,
+                  token: int | None = None, timeout: float | None = 0) -> Accepted:
+        """Sends a copy to every other node. Returns the number of nodes it was accepted for, whose
+        `nodes` names them. With a token, there is an outcome for each of them.
+
+        All connected nodes accept it, except those whose reader has stopped, or none does.
+        `timeout` is how long to wait for that, in seconds. The result is 0 after that."""
+        message, keeper = self._outgoing(BROADCAST, kind, payload, priority, token)
+        accepted = self._offer_to_all(message)
+        if accepted is None and timeout != 0:
+            accepted = self._threads.until(lambda: self._offer_to_all(message), timeout)
+        del keeper
+        return accepted or Accepted.by(0)
+
+    async def abroadcast(self, kind: int, payload: Buffer, *, priority: int = NORMAL,
+                         token: int | None = None, timeout: float | None = None) -> Accepted:
+        """As broadcast(), for tasks. Without a timeout it waits as long as it takes."""
+        message, keeper = self._outgoing(BROADCAST, kind, payload, priority, token)
+        accepted = await self._tasks.until(lambda: self._offer_to_all(message), timeout)
+        del keeper
+        return accepted or Accepted.by(0)
 
     def claim(self, size: int) -> Claim:
         """Memory to write a message into, which saves the copy. commit() sends it."""
