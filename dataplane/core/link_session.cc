@@ -29,10 +29,12 @@
 // The hellos of a release that is too old look like ours. It shows itself by granting credit
 // without an offer (frame.h). That ends the session before we have sent a message. From then on
 // only a frame with an offer begins one, so the link stays down until the peer is upgraded.
+#include "dataplane/core/link_session.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/core/link.h"
+#include "dataplane/core/frame_sizes.h"
 
 namespace ringroad {
 
@@ -40,7 +42,7 @@ namespace {
 
 // Each proof takes a packet number, and anybody who sees the wire can ask for one.
 constexpr Nanos kProofInterval = milliseconds(1);
-constexpr Nanos kFirstRoundTripMax = milliseconds(333);  // RFC 9002, section 6.2.2
+constexpr std::size_t kHandshakesOut = 8;  // frames that wait to leave
 
 }  // namespace
 
@@ -57,9 +59,29 @@ HelloTerms terms_of(const HelloRecord& record, std::uint64_t offered) {
           static_cast<std::uint32_t>(offered & ((1u << kFeatureBits) - 1))};
 }
 
+LinkSession::LinkSession(const LinkConfig& config, LinkSink& sink, LinkStatistics& statistics,
+                         Prng prng, TableMemory* memory, Nanos now)
+    : config_(config),
+      statistics_(statistics),
+      frame_limits_{config.self, config.peer, config.message_bytes_max, config.lane,
+                    config.extensions},
+      checksum_(sink.kernels(), config.frame_bytes_max, memory),
+      aead_(config.encrypts
+                ? std::make_unique<AeadSeal>(*sink.aead(), sink.kernels(), config.suite,
+                                             config.frame_bytes_max,
+                                             terms_of(hello_of(config), config.features), memory)
+                : nullptr),
+      sink_(sink),
+      prng_(prng),
+      handshakes_(config.encrypts ? kHandshakesOut : 0) {
+  start_connecting(now);
+}
+
+// ---- beginning and end ----
+
 // Random, so that nobody can answer who does not see our hellos. Under a secret no number comes
 // twice: they are counted.
-SessionId Link::fresh_session() {
+SessionId LinkSession::fresh_session() {
   for (;;) {
     if (aead_ == nullptr || last_session_ == 0) {
       last_session_ = static_cast<std::uint32_t>(prng_.next());
@@ -67,15 +89,15 @@ SessionId Link::fresh_session() {
       ++last_session_;
     }
     const SessionId session{last_session_};
-    if (session.value != 0 && session != own_session_ && session != candidate_own_) return session;
+    if (session.value != 0 && session != own_ && session != candidate_.own) return session;
   }
 }
 
-void Link::start_connecting(Nanos now) {
+void LinkSession::start_connecting(Nanos now) {
   state_ = LinkState::kConnecting;
-  own_session_ = fresh_session();
-  peer_session_ = candidate_own_ = candidate_peer_ = reply_source_ = {};
-  candidate_hears_ = false;
+  own_ = fresh_session();
+  peer_ = candidate_.own = candidate_.peer = reply_source_ = {};
+  candidate_.hears = false;
   close_due_ = proof_due_ = false;
   hello_due_ = true;
   connecting_since_ = now;
@@ -83,89 +105,53 @@ void Link::start_connecting(Nanos now) {
   hello_interval_ = config_.hello_interval * 2;
 }
 
-// The estimate until a round trip is measured (RFC 9002, section 6.2.2): that of the previous
-// session, or else the time since the first hello. The peer may have been away for most of that
-// time. So the first probe timeout, which is three estimates, stays within a third of dead_after.
-Nanos Link::first_round_trip(Nanos now) const {
-  const Nanos previous = statistics_.smallest_rtt;
-  const Nanos estimate =
-      previous > Nanos{} ? previous
-                         : std::min({now - connecting_since_, dead_after_ / 9, kFirstRoundTripMax});
-  return std::max(estimate, config_.initial_rtt);
-}
-
-// With the peer that is the candidate. A present session ends.
-void Link::begin_session(Nanos now) {
-  const SessionId own = is_up() ? candidate_own_ : own_session_;
-  const SessionId peer = candidate_peer_;
-  if (is_up()) {
-    end_session(LinkState::kConnecting);
-    sink_.on_link_state(config_.peer, LinkState::kConnecting);
-  }
-  seal_ = agreed_seal(candidate_features_);
+void LinkSession::begin(bool replaces, Nanos now) {
+  if (replaces) own_ = candidate_.own;
+  peer_ = candidate_.peer;
+  seal_ = agreed_seal(candidate_.features);
   RR_CHECK(seal_ != nullptr);
-  if (seal_ == aead_.get()) aead_->begin_session(own, peer);
-  proof_due_ = wants_secret_ = false;
-  own_session_ = own;
-  peer_session_ = peer;
-  candidate_own_ = candidate_peer_ = {};
-  candidate_hears_ = false;
-  hello_due_ = false;
-  silence_ = {};
-  state_ = LinkState::kUp;
-  peer_limits_ = candidate_hello_;
-  extensions_ = unasked_bytes_ = 0;
+  if (seal_ == aead_.get()) aead_->begin_session(own_, peer_);
+  peer_limits_ = candidate_.hello;
+  tells_waits_ = (candidate_.features & config_.features & kFeatureWaits) != 0;
+  lanes_ = std::min(lanes_of(candidate_.features), lanes_of(config_.features));
+  candidate_ = {};
+  hello_due_ = proof_due_ = wants_secret_ = false;
+  extensions_ = 0;
   is_offer_due_ = config_.extensions != 0;
-  begin_path();
-  tells_waits_ = (candidate_features_ & config_.features & kFeatureWaits) != 0;
-  begin_window(now);
-  lanes_ = std::min(lanes_of(candidate_features_), lanes_of(config_.features));
+  state_ = LinkState::kUp;
   began_ = now;
-  round_trip_ = RoundTrip(first_round_trip(now), config_.probe_timeout_min);
-  last_received_ = now;
-  is_owed_ = false;
-  // The first frame has the peer's credits, and proves that we received its hello.
-  for (ReceiveStream& stream : receive_) stream.raise_limits();
-  window_mask_ = 0xff;
   ++statistics_.sessions;
-  sink_.on_link_state(config_.peer, LinkState::kUp);
 }
 
-// Takes an authentic frame that begins a session, or comes before the peer's offer is known.
-FrameError Link::on_early_frame(const ReceivedFrame& frame, const FrameHeader& header,
-                                FrameSession session, Nanos now) {
-  std::uint64_t offer = 0;
-  bool grants = false, needs_offer = false;
-  const std::byte* at = frame.bytes.data() + kFrameHeaderBytes;
-  for (const std::byte* const end = at + header.record_slots * kRecordSlotBytes; at < end;
-       at += slots_of(at) * kRecordSlotBytes) {
-    const auto kind = static_cast<RecordKind>(*at);
-    grants = grants || kind == RecordKind::kWindow;
-    needs_offer = needs_offer || kind == RecordKind::kMessage || kind == RecordKind::kFragment ||
-                  kind == RecordKind::kRun || kind == RecordKind::kCredit;
-    if (kind == RecordKind::kPing) offer |= load_record<PingRecord>(at).extensions;
-  }
-  if ((offer & kExtensionFullFrames) == 0 && (grants || is_peer_outdated_)) {
-    if (session == FrameSession::kPresent) reset(now);
-    if (!std::exchange(is_peer_outdated_, true)) sink_.on_peer_outdated(config_.peer);
-    return FrameError::kVersion;
-  }
-  is_peer_outdated_ = false;
-  if (session == FrameSession::kNext) begin_session(now);
-  extensions_ = offer & (config_.extensions | kExtensionFullFrames);
-  // The sink learns of the offer first. The peer repeats what has overtaken it.
-  if (!has_offer()) return needs_offer ? FrameError::kSession : FrameError::kNone;
-  sink_.on_offer(config_.peer, uses(kExtensionCredit));
-  return FrameError::kNone;
+void LinkSession::close(std::uint16_t reason, std::uint64_t packet_number) {
+  close_due_ = is_up();
+  close_reason_ = reason;
+  close_number_ = packet_number;
+  hello_due_ = proof_due_ = false;
+  handshake_count_ = 0;
+  reply_source_ = {};
+  state_ = LinkState::kClosed;
 }
 
-void Link::reply_hello(SessionId own, SessionId peer) {
-  reply_source_ = own;
-  reply_destination_ = peer;
+void LinkSession::on_time(Nanos keepalive_interval, Nanos now) {
+  if (state_ == LinkState::kConnecting && now >= hello_time_) {
+    hello_due_ = true;
+    hello_time_ = now + hello_interval_;
+    hello_interval_ =
+        std::min(hello_interval_ * 2,
+                 std::max(config_.hello_interval * kHelloIntervalsMax, keepalive_interval));
+  }
+  if (now >= retire_time_) {
+    aead_->retire();
+    retire_time_ = kNever;
+  }
+  if (aead_ != nullptr && aead_->failures() >= config_.forged_frames_max) wants_secret_ = true;
 }
+
+// ---- secrets ----
 
 // How frames are closed between this end and one whose hello offers that; null: not at all.
-FrameSeal* Link::agreed_seal(std::uint64_t offered) {
+FrameSeal* LinkSession::agreed_seal(std::uint64_t offered) {
   if (aead_ == nullptr) return &checksum_;  // the other end decides whether it accepts that
   const std::uint64_t secret = offered >> kFeatureBits;
   // Nobody shall give a plain lane to a link whose first one is encrypted.
@@ -174,81 +160,89 @@ FrameSeal* Link::agreed_seal(std::uint64_t offered) {
   return secret == aead_->secret_id() ? aead_.get() : nullptr;
 }
 
-Link::FrameSession Link::session_of(const FrameHeader& header) const {
-  const SessionId source{header.source_session};
-  const SessionId destination{header.destination_session};
-  if (is_up() && source == peer_session_ && destination == own_session_) {
-    return FrameSession::kPresent;
-  }
-  const SessionId next = is_up() ? candidate_own_ : own_session_;
-  const bool is_next = source == candidate_peer_ && destination == next && next.value != 0;
-  return is_next && state_ != LinkState::kClosed ? FrameSession::kNext : FrameSession::kNone;
-}
-
-void Link::install_secret(const LinkSecret& secret, bool sends, Nanos now) {
+void LinkSession::install_secret(const LinkSecret& secret, bool sends, Nanos end) {
   RR_CHECK(aead_ != nullptr);
-  begin_change();
   aead_->install(secret, sends);
   sends_with_secret_ = sends;
   wants_secret_ = false;
   retire_time_ = kNever;  // until the peer has shown that it has the new one
-  secret_end_ = now + config_.secret_lifetime;
-  if (state_ == LinkState::kConnecting) hello_due_ = true;
-  // Without room the frames in flight are asked about anyway.
-  if (state_ == LinkState::kUp && sends && sent_.has_room()) ping_due_ = true;
+  secret_end_ = end;
+  repeat_hello();
 }
 
-void Link::end_secrets(Nanos now) {
-  begin_change();
+bool LinkSession::end_secrets() {
   retire_time_ = secret_end_ = kNever;
-  if (aead_ == nullptr || aead_->secret_id() == 0) return;
+  if (aead_ == nullptr || aead_->secret_id() == 0) return false;
   aead_->forget();
   ++secrets_ended_;
   wants_secret_ = true;
   proof_due_ = close_due_ = false;  // nothing is left to encrypt them with
-  if (state_ == LinkState::kUp && seal_ != &checksum_) reset(now);
+  return is_sealed();
 }
 
-void Link::note_candidate(SessionId peer, bool hears, const HelloRecord& record,
-                          std::uint64_t offered) {
-  const bool is_same = peer == candidate_peer_;
-  if (aead_ != nullptr && candidate_hears_ && !hears && !is_same) return;
-  candidate_hears_ = hears || (is_same && candidate_hears_);
-  candidate_peer_ = peer;
-  candidate_hello_ = record;
-  candidate_features_ = offered;
+// ---- frames in ----
+
+[[gnu::hot]] FrameError LinkSession::open(std::span<std::byte> frame, FrameSession session,
+                                          Nanos now, FrameShape& shape) {
+  FrameSeal* seal = &checksum_;
+  if (aead_ != nullptr && shape.header.kind != static_cast<std::uint8_t>(FrameKind::kHello)) {
+    if (session == FrameSession::kNone) return FrameError::kSession;
+    seal = session == FrameSession::kPresent ? seal_ : agreed_seal(candidate_.features);
+    if (seal == nullptr) return FrameError::kSession;
+  }
+  // A secret that this end does not know, or none where it has one.
+  if ((shape.header.key_epoch != 0) != (seal != &checksum_)) return FrameError::kVersion;
+  if (const FrameError error = seal->open(frame); error != FrameError::kNone) return error;
+  if (seal != &checksum_ && retire_time_ == kNever && aead_->may_retire()) [[unlikely]]
+    retire_time_ = now + kSecretRetires;
+  return check_records(frame, seal->trailer_bytes(), frame_limits_, shape);
+}
+
+void LinkSession::reply_hello(SessionId own, SessionId peer) {
+  reply_source_ = own;
+  reply_destination_ = peer;
+}
+
+void LinkSession::note_candidate(SessionId peer, bool hears, const HelloRecord& record,
+                                 std::uint64_t offered) {
+  const bool is_same = peer == candidate_.peer;
+  if (aead_ != nullptr && candidate_.hears && !hears && !is_same) return;
+  candidate_.hears = hears || (is_same && candidate_.hears);
+  candidate_.peer = peer;
+  candidate_.hello = record;
+  candidate_.features = offered;
   if (aead_ != nullptr) aead_->expect_peer(terms_of(record, offered));
 }
 
-FrameError Link::on_hello(const FrameHeader& header, const HelloRecord& record, Nanos now) {
+LinkSession::Verdict LinkSession::on_hello(const FrameHeader& header, const HelloRecord& record,
+                                           Nanos now) {
   const SessionId source{header.source_session};
   const SessionId destination{header.destination_session};
   const bool is_first = destination.value == 0;
-  if (state_ == LinkState::kClosed) return FrameError::kSession;
+  if (state_ == LinkState::kClosed) return {FrameError::kSession};
   const bool is_plain = header.packet_number >> kFeatureBits == kHelloPlain;
   encrypts_otherwise_ = is_plain != (aead_ == nullptr);
   const FrameSeal* const seal = agreed_seal(header.packet_number);
   if (seal == nullptr) {
     // A plain peer would take an answer for agreement; one that encrypts learns from it what we
     // have.
-    if (is_plain) return FrameError::kSession;
-    wants_secret_ = state_ == LinkState::kConnecting || source != peer_session_;
+    if (is_plain) return {FrameError::kSession};
+    wants_secret_ = state_ == LinkState::kConnecting || source != peer_;
   }
   if (state_ == LinkState::kConnecting) {
-    if (!is_first && destination != own_session_) return FrameError::kSession;
-    const bool is_known = candidate_hears_ && source == candidate_peer_;
+    if (!is_first && destination != own_) return {FrameError::kSession};
+    const bool is_known = candidate_.hears && source == candidate_.peer;
     note_candidate(source, !is_first, record, header.packet_number);
     if (is_first) {
-      reply_hello(own_session_, source);
-      return FrameError::kNone;
+      reply_hello(own_, source);
+      return {};
     }
     if (seal == &checksum_) {
-      if (!is_peer_outdated_) begin_session(now);
-      return FrameError::kNone;
+      return {.begins = !is_peer_outdated_};
     }
     // The peer shall know that we hear it, too. Now and then again, as the word may get lost.
     if (!is_known || now >= answer_time_) {
-      reply_hello(own_session_, source);
+      reply_hello(own_, source);
       answer_time_ = now + config_.hello_interval * kHelloIntervalsMax;
     }
     if (seal != nullptr && now >= proof_time_) {
@@ -256,44 +250,55 @@ FrameError Link::on_hello(const FrameHeader& header, const HelloRecord& record, 
       proof_due_ = true;
       proof_time_ = now + kProofInterval;
     }
-    return FrameError::kNone;
+    return {};
   }
-  if (source == peer_session_) {
+  if (source == peer_) {
     if (is_first) {
-      reply_hello(own_session_, source);
-    } else if (destination != own_session_) {
-      return FrameError::kSession;
+      reply_hello(own_, source);
+    } else if (destination != own_) {
+      return {FrameError::kSession};
     }
-    return FrameError::kNone;
+    return {};
   }
-  const bool is_known = candidate_own_.value != 0 && source == candidate_peer_;
+  const bool is_known = candidate_.own.value != 0 && source == candidate_.peer;
   const bool names_candidate =
-      candidate_own_.value != 0 && destination == candidate_own_ && (is_known || aead_ != nullptr);
-  if (!is_first && !names_candidate && destination != own_session_) return FrameError::kSession;
+      candidate_.own.value != 0 && destination == candidate_.own && (is_known || aead_ != nullptr);
+  if (!is_first && !names_candidate && destination != own_) return {FrameError::kSession};
   note_candidate(source, !is_first, record, header.packet_number);
-  if (names_candidate) {
-    if (seal == &checksum_ && !is_peer_outdated_) begin_session(now);
-    return FrameError::kNone;
-  }
+  if (names_candidate) return {.begins = seal == &checksum_ && !is_peer_outdated_};
   // An encrypting end keeps a number that no frame was closed for: forged hellos use up none.
-  if (!is_known && (aead_ == nullptr || candidate_own_.value == 0)) {
-    candidate_own_ = fresh_session();
+  if (!is_known && (aead_ == nullptr || candidate_.own.value == 0)) {
+    candidate_.own = fresh_session();
   }
-  reply_hello(candidate_own_, source);
-  return FrameError::kNone;
+  reply_hello(candidate_.own, source);
+  return {};
 }
 
-FrameHeader Link::data_header(SessionId peer, std::uint64_t packet_number) const {
+void LinkSession::set_peer_outdated(bool is_outdated) {
+  if (!std::exchange(is_peer_outdated_, is_outdated) && is_outdated)
+    sink_.on_peer_outdated(config_.peer);
+}
+
+void LinkSession::on_offer(std::uint64_t offer) {
+  extensions_ = offer & (config_.extensions | kExtensionFullFrames);
+  if (has_offer()) sink_.on_offer(config_.peer, uses(kExtensionCredit));
+}
+
+// ---- frames out ----
+
+FrameHeader LinkSession::data_header(SessionId peer, std::uint64_t packet_number) const {
   FrameHeader header{};
   header.kind = static_cast<std::uint8_t>(FrameKind::kData);
-  header.source_session = own_session_.value;
+  header.source_session = own_.value;
   header.destination_session = peer.value;
   header.packet_number = packet_number;
   return header;
 }
 
-[[gnu::hot]] std::size_t Link::finish_frame(FrameDraft& draft, std::span<std::byte> out,
-                                            FrameHeader& header, FrameSeal& seal) {
+[[gnu::always_inline]] inline std::size_t LinkSession::finish_frame(FrameDraft& draft,
+                                                                    std::span<std::byte> out,
+                                                                    FrameHeader& header,
+                                                                    FrameSeal& seal) {
   header.lane = config_.lane;
   header.source_node = config_.self.value;
   header.destination_node = config_.peer.value;
@@ -301,13 +306,26 @@ FrameHeader Link::data_header(SessionId peer, std::uint64_t packet_number) const
   const std::size_t size = draft.finish(header);
   seal.queue(out.first(size), {.pieces = std::span(draft.pieces).first(draft.piece_count),
                                .bytes = draft.payload_bytes(),
-                               .reader = frame_reader_});
+                               .reader = reader_});
   ++statistics_.frames_sent;
   statistics_.frame_bytes_sent += size;
   return size;
 }
 
-std::size_t Link::write_hello(std::span<std::byte> out) {
+[[gnu::hot]] std::size_t LinkSession::finish(FrameDraft& draft, std::uint64_t packet_number,
+                                             std::uint8_t flags, std::span<std::byte> out) {
+  FrameHeader header = data_header(peer_, packet_number);
+  header.flags = flags;
+  return finish_frame(draft, out, header, *seal_);
+}
+
+std::size_t LinkSession::write_frame(std::uint64_t packet_number, std::span<std::byte> out) {
+  if (is_proof_next()) return write_proof(packet_number, out);
+  if (reply_source_.value != 0 || hello_due_) return write_hello(out);
+  return close_due_ ? write_close(out) : write_handshake(out);
+}
+
+std::size_t LinkSession::write_hello(std::span<std::byte> out) {
   FrameHeader header{};
   header.kind = static_cast<std::uint8_t>(FrameKind::kHello);
   if (reply_source_.value != 0) {
@@ -315,7 +333,7 @@ std::size_t Link::write_hello(std::span<std::byte> out) {
     header.destination_session = reply_destination_.value;
     reply_source_ = {};
   } else {
-    header.source_session = own_session_.value;
+    header.source_session = own_.value;
     hello_due_ = false;
   }
   const std::uint64_t secret =
@@ -327,9 +345,9 @@ std::size_t Link::write_hello(std::span<std::byte> out) {
   return finish_frame(draft, out, header, checksum_);
 }
 
-std::size_t Link::write_close(std::span<std::byte> out) {
+std::size_t LinkSession::write_close(std::span<std::byte> out) {
   close_due_ = false;
-  FrameHeader header = data_header(peer_session_, close_number_);
+  FrameHeader header = data_header(peer_, close_number_);
   FrameDraft draft(seal_->place(out.data()), config_.frame_bytes_max, seal_->trailer_bytes());
   CloseRecord record;
   record.reason = close_reason_;
@@ -337,10 +355,9 @@ std::size_t Link::write_close(std::span<std::byte> out) {
   return finish_frame(draft, out, header, *seal_);
 }
 
-std::size_t Link::write_proof(std::span<std::byte> out) {
+std::size_t LinkSession::write_proof(std::uint64_t packet_number, std::span<std::byte> out) {
   proof_due_ = false;
-  FrameHeader header = data_header(candidate_peer_, sent_.next_number());
-  sent_.skip();
+  FrameHeader header = data_header(candidate_.peer, packet_number);
   FrameDraft draft(aead_->place(out.data()), config_.frame_bytes_max, aead_->trailer_bytes());
   draft.add(PingRecord{});
   return finish_frame(draft, out, header, *aead_);
@@ -348,42 +365,41 @@ std::size_t Link::write_proof(std::span<std::byte> out) {
 
 // ---- lanes ----
 
-LinkLead Link::lead() const {
+LinkLead LinkSession::lead(Nanos dead_after) const {
   return {.lanes = lanes(),
           .began = began_,
           .is_sealed = is_sealed(),
-          .dead_after = dead_after_,
+          .dead_after = dead_after,
           .secret = aead_ == nullptr ? LinkSecret{} : aead_->latest_secret(),
           .sends_with_secret = sends_with_secret_,
           .secret_end = secret_end_,
           .secrets_ended = secrets_ended_};
 }
 
-void Link::follow(const LinkLead& first, Nanos now) {
-  set_dead_after(first.dead_after);
-  const bool is_new = first.secret.id != 0 && first.secret.id != aead_->secret_id();
-  // Without a session, nothing would retire the secret before.
-  if (secrets_ended_ != first.secrets_ended || (is_new && !is_up())) end_secrets(now);
+bool LinkSession::lacks_secret_of(const LinkLead& first) const {
+  return first.secret.id != 0 && first.secret.id != aead_->secret_id();
+}
+
+// Without a session, nothing would retire the secret before.
+bool LinkSession::outlives_secrets_of(const LinkLead& first) const {
+  return secrets_ended_ != first.secrets_ended || (lacks_secret_of(first) && !is_up());
+}
+
+bool LinkSession::follow(const LinkLead& first) {
   secrets_ended_ = first.secrets_ended;
-  if (first.secret.id != 0 && first.secret.id != aead_->secret_id()) {
-    install_secret(first.secret, first.sends_with_secret, now);
-    secret_end_ = first.secret_end;
-  }
   is_first_sealed_ = first.is_sealed;
-  if (config_.lane >= first.lanes) return close(now);
+  if (config_.lane >= first.lanes) return false;
   // The peer's lane may have followed first, and begun a session. That one goes on.
   const bool is_older =
       std::exchange(first_began_, first.began) != first.began && began_ < first.began;
-  if (state_ == LinkState::kClosed || (is_up() && (is_older || is_sealed() != first.is_sealed))) {
-    reset(now);
-  }
+  return state_ == LinkState::kClosed || (is_up() && (is_older || is_sealed() != first.is_sealed));
 }
 
 // ---- handshakes ----
 
-bool Link::send_handshake(std::span<const std::byte> bytes) {
+bool LinkSession::send_handshake(std::span<const std::byte> bytes) {
   RR_CHECK(bytes.size() >= kRecordSlotBytes && bytes.size() <= kHandshakeBytesMax);
-  const bool is_known = peer_session_.value != 0 || candidate_peer_.value != 0;
+  const bool is_known = peer_.value != 0 || candidate_.peer.value != 0;
   if (state_ == LinkState::kClosed || !is_known || handshake_count_ == handshakes_.size()) {
     return false;
   }
@@ -394,9 +410,9 @@ bool Link::send_handshake(std::span<const std::byte> bytes) {
 }
 
 // A peer that came back listens to its new number, one that did not to its old: both get it.
-std::size_t Link::write_handshake(std::span<std::byte> out) {
-  const bool has_both = candidate_peer_.value != 0 && peer_session_.value != 0;
-  const bool to_candidate = candidate_peer_.value != 0 && handshake_turn_ == has_both;
+std::size_t LinkSession::write_handshake(std::span<std::byte> out) {
+  const bool has_both = candidate_.peer.value != 0 && peer_.value != 0;
+  const bool to_candidate = candidate_.peer.value != 0 && handshake_turn_ == has_both;
   const Handshake& first = handshakes_[handshake_first_];
   handshake_turn_ = has_both && !handshake_turn_;
   if (!handshake_turn_) {
@@ -405,22 +421,23 @@ std::size_t Link::write_handshake(std::span<std::byte> out) {
   }
   FrameHeader header{};
   header.kind = static_cast<std::uint8_t>(FrameKind::kHandshake);
-  header.source_session = own_session_.value;
-  header.destination_session = to_candidate ? candidate_peer_.value : peer_session_.value;
+  header.source_session = own_.value;
+  header.destination_session = to_candidate ? candidate_.peer.value : peer_.value;
   FrameDraft draft(checksum_.place(out.data()), config_.frame_bytes_max, checksum_.trailer_bytes());
   draft.pieces[draft.piece_count++] = {first.bytes.data(), first.size};
   draft.take_payload(first.size);
   return finish_frame(draft, out, header, checksum_);
 }
 
-FrameError Link::on_handshake(const FrameHeader& header, const ReceivedFrame& frame, Nanos now) {
+FrameError LinkSession::on_handshake(const FrameHeader& header, const ReceivedFrame& frame,
+                                     Nanos now) {
   if (aead_ == nullptr || config_.lane != 0) return FrameError::kKind;
   if (header.key_epoch != 0) return FrameError::kVersion;
   const std::size_t bytes = frame.bytes.size() - kFrameHeaderBytes - kChecksumBytes;
   if (header.record_slots != 0 || bytes > kHandshakeBytesMax) return FrameError::kLengths;
   // A sender that has not seen our hello costs control no time, and one that has, only a little.
   const SessionId destination{header.destination_session};
-  const bool is_ours = destination == own_session_ || destination == candidate_own_;
+  const bool is_ours = destination == own_ || destination == candidate_.own;
   if (!is_ours || now < handshake_time_) return FrameError::kSession;
   const FrameError error = checksum_.open(frame.bytes);
   if (error != FrameError::kNone) return error;
@@ -434,17 +451,16 @@ FrameError Link::on_handshake(const FrameHeader& header, const ReceivedFrame& fr
 
 // An echo has no packet number. On a path with another delay it would overtake the session's
 // frames, which would seem lost, or fall out of the window for duplicates.
-std::size_t Link::write_echo(Echo echo, std::span<std::byte> out) {
-  RR_CHECK(has_echoes());
-  FrameHeader header = data_header(peer_session_, static_cast<std::uint64_t>(echo));
+std::size_t LinkSession::write_echo(Echo echo, std::span<std::byte> out) {
+  FrameHeader header = data_header(peer_, static_cast<std::uint64_t>(echo));
   header.kind = static_cast<std::uint8_t>(FrameKind::kEcho);
   FrameDraft draft(checksum_.place(out.data()), config_.frame_bytes_max, checksum_.trailer_bytes());
   draft.add(PingRecord{});
-  frame_reader_ = FrameReader::kThisCore;
+  reader_ = FrameReader::kThisCore;
   return finish_frame(draft, out, header, checksum_);
 }
 
-FrameError Link::on_echo(const FrameHeader& header, const ReceivedFrame& frame) {
+FrameError LinkSession::on_echo(const FrameHeader& header, const ReceivedFrame& frame) {
   if (header.key_epoch != 0) return FrameError::kVersion;
   if (header.record_slots != 1 || frame.bytes.size() != kFrameBytesMin) return FrameError::kLengths;
   if (session_of(header) != FrameSession::kPresent) return FrameError::kSession;

@@ -10,7 +10,7 @@ std::optional<OutboundMessage> Link::traced_message(const SentPacket& packet) co
   for (const SequenceRun& run : packet.messages()) {
     const std::uint64_t sequence = trace_->next_traced(run.first);
     if (run.priority == 0 || sequence >= run.first + run.count) continue;
-    const OutboundMessage message = send_[run.priority].message(sequence);
+    const OutboundMessage message = sender_.stream(run.priority).message(sequence);
     const bool goes_on = sequence + 1 == run.first + run.count && packet.last_end != 0 &&
                          packet.last_end != message.length;
     if (!message.is_cancelled() && !goes_on) return message;
@@ -19,39 +19,38 @@ std::optional<OutboundMessage> Link::traced_message(const SentPacket& packet) co
 }
 
 std::size_t Link::finish_traced(const SentPacket& packet, FrameDraft& draft,
-                                std::span<std::byte> out, FrameHeader& header) {
+                                std::uint64_t packet_number, std::uint8_t flags,
+                                std::span<std::byte> out) {
   const std::optional<OutboundMessage> message = traced_message(packet);
-  if (!message) return finish_frame(draft, out, header, *seal_);
-  seal_->close_queued();  // they are no part of this message's time
+  if (!message) return session_.finish(draft, packet_number, flags, out);
+  session_.close_frames();  // they are no part of this message's time
   trace_->on_packed({.peer = config_.peer,
                      .lane = config_.lane,
-                     .session = header.source_session,
-                     .packet = header.packet_number},
+                     .session = session_.own().value,
+                     .packet = packet_number},
                     *message);
-  const std::size_t size = finish_frame(draft, out, header, *seal_);
-  seal_->close_queued();
+  const std::size_t size = session_.finish(draft, packet_number, flags, out);
+  session_.close_frames();
   trace_->on_closed();
   return size;
 }
 
 // Before the frame's messages are delivered.
 void Link::trace_opened(const FrameShape& shape, const ReceivedFrame& frame) {
-  const std::byte* at = frame.bytes.data() + kFrameHeaderBytes;
-  const std::byte* const end = at + std::size_t{shape.header.record_slots} * kRecordSlotBytes;
-  for (; at < end; at += slots_of(at) * kRecordSlotBytes) {
+  for (RecordCursor records(frame.bytes.data(), shape.header); records.has_more(); records.skip()) {
     // A run has its priority and sequence in the same places.
-    const auto record = load_record<MessageRecord>(at);
+    const auto record = load_record<MessageRecord>(records.at);
     std::uint32_t count = 0;  // messages that end here
     if (record.kind == static_cast<std::uint8_t>(RecordKind::kMessage)) {
       count = record.flags == 0 ? 1 : 0;
     } else if (record.kind == static_cast<std::uint8_t>(RecordKind::kRun)) {
-      count = load_record<RunRecord>(at).count;
+      count = load_record<RunRecord>(records.at).count;
     } else if (record.kind == static_cast<std::uint8_t>(RecordKind::kFragment)) {
-      const auto fragment = load_record<FragmentRecord>(at);
+      const auto fragment = load_record<FragmentRecord>(records.at);
       count = fragment.offset + fragment.length == record.length ? 1 : 0;
     }
     if (count == 0 || record.priority == 0) continue;
-    const std::uint64_t expected = receive_[record.priority].expected;
+    const std::uint64_t expected = receiver_.expected(record.priority);
     const std::uint64_t first = widen(record.sequence, expected);
     const std::uint64_t sequence = trace_->next_traced(first);
     if (sequence >= first + count || sequence < expected) continue;

@@ -1,12 +1,13 @@
-// The state of a link while it processes a run of received frames. Only link_receive.cc and
-// link_slots.cc include it.
+// The state of a link while it processes a run of received frames. It lives on the stack.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <span>
 
-#include "dataplane/core/link.h"
+#include "dataplane/core/frame_codec.h"
+#include "dataplane/core/held_frames.h"
+#include "dataplane/core/link_types.h"
 
 namespace ringroad {
 
@@ -24,7 +25,7 @@ constexpr Outcome outcome_of(DeliverResult result) {
   return result == DeliverResult::kDelivered ? Outcome::kDelivered : Outcome::kNoReceiver;
 }
 
-struct Link::Incoming {
+struct IncomingFrame {
   ReceivedFrame* frame;
   bool is_borrowed;
   FrameShape shape{};
@@ -38,11 +39,32 @@ struct Link::Incoming {
   }
 };
 
-struct Link::Run {
+// The records of a checked frame that are still to be read, and the first of their payloads.
+struct RecordCursor {
+  RecordCursor(const std::byte* frame, const FrameHeader& header)
+      : at(frame + kFrameHeaderBytes),
+        end(at + header.record_slots * kRecordSlotBytes),
+        payload(end) {}
+
+  bool has_more() const { return at < end; }
+  RecordKind kind() const { return static_cast<RecordKind>(*at); }
+  bool is_data() const {
+    return kind() == RecordKind::kMessage || kind() == RecordKind::kRun ||
+           kind() == RecordKind::kFragment;
+  }
+  // Leaves `payload` where it is.
+  void skip() { at += slots_of(at) * kRecordSlotBytes; }
+
+  const std::byte* at;
+  const std::byte* end;
+  const std::byte* payload;
+};
+
+struct ReceivedRun {
   using Bytes = std::span<const std::byte>;
-  Scratch<Incoming, kRunFramesMax> opened;
+  Scratch<IncomingFrame, kRunFramesMax> opened;
   std::size_t frame_count = 0;
-  std::span<Incoming> frames() { return std::span(opened.items).first(frame_count); }
+  std::span<IncomingFrame> frames() { return std::span(opened.items).first(frame_count); }
 
   // Messages of one priority and type that are next in order, and not delivered yet.
   std::uint8_t priority = 0;
@@ -50,14 +72,14 @@ struct Link::Run {
   std::size_t count = 0;
   bool has_rests = false;
   Scratch<Bytes, kDeliverBurst> payloads, rests;
-  Scratch<std::array<Incoming*, 2>, kDeliverBurst> sources;  // the frames of both
+  Scratch<std::array<IncomingFrame*, 2>, kDeliverBurst> sources;  // the frames of both
 
   // The first fragments of the message after them.
   MessageRecord unfinished;
   std::uint32_t unfinished_bytes = 0;
   std::size_t piece_count = 0;
   Scratch<Bytes, kRunFramesMax> pieces;
-  Scratch<Incoming*, kRunFramesMax> piece_sources;
+  Scratch<IncomingFrame*, kRunFramesMax> piece_sources;
 };
 
 }  // namespace ringroad

@@ -33,7 +33,7 @@ def test_names() -> None:
     for function, stage in (
             ("ringroad::gen::TrafficSource::send_batch", "generator: make messages"),
             ("ringroad::gen::TrafficSink::on_message", "generator: check and record"),
-            ("ringroad::Link::on_ack_record", "outcomes, acknowledgements, windows"),
+            ("ringroad::Link::on_ack", "outcomes, acknowledgements, windows"),
             ("crc32_iscsi_by16_10", "checksum"), ("epoll_wait", stages.OTHER)):
         assert stages.stage_of(function) == stage, function
 

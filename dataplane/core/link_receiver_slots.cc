@@ -2,14 +2,13 @@
 // stream, and keeps its frame (see HeldFrames).
 #include <utility>
 
-#include "dataplane/core/link.h"
-#include "dataplane/core/received_run.h"
+#include "dataplane/core/link_receiver.h"
 
 namespace ringroad {
 
-[[gnu::hot]] DeliverResult Link::deliver(std::uint8_t priority, std::uint32_t type,
-                                         std::uint16_t flags, std::uint32_t length,
-                                         std::span<const std::span<const std::byte>> pieces) {
+[[gnu::hot]] DeliverResult LinkReceiver::deliver(std::uint8_t priority, std::uint32_t type,
+                                                 std::uint16_t flags, std::uint32_t length,
+                                                 Pieces pieces) {
   const InboundMessage message{.from = config_.peer,
                                .type = MessageType{type},
                                .priority = Priority{priority},
@@ -28,17 +27,17 @@ namespace ringroad {
 }
 
 // Message `expected` cannot be taken by its endpoint now.
-void Link::on_busy(std::uint8_t priority, const MessageRecord& record, const std::byte* payload,
-                   Incoming& in) {
-  ReceiveStream& stream = receive_[priority];
+void LinkReceiver::on_busy(std::uint8_t priority, const MessageRecord& record,
+                           const std::byte* payload, IncomingFrame& in) {
+  ReceiveStream& stream = streams_[priority];
   const std::uint64_t sequence = stream.expected;
   on_early_message(stream, sequence, record, payload, in, true);
-  put(waiting_mask_, priority, stream.has_slot(sequence));
+  waiting_.put(priority, stream.has_slot(sequence));
 }
 
-[[gnu::hot]] void Link::on_message_record(const MessageRecord& record, const std::byte* payload,
-                                          Incoming& in) {
-  ReceiveStream& stream = receive_[record.priority];
+[[gnu::hot]] void LinkReceiver::on_message_record(const MessageRecord& record,
+                                                  const std::byte* payload, IncomingFrame& in) {
+  ReceiveStream& stream = streams_[record.priority];
   const std::uint64_t sequence = widen(record.sequence, stream.expected);
   if (sequence != stream.expected || stream.has_slot(sequence) ||
       (record.flags & kMarkCancelled) != 0 || sequence >= stream.message_limit) [[unlikely]] {
@@ -58,8 +57,8 @@ void Link::on_busy(std::uint8_t priority, const MessageRecord& record, const std
 }
 
 // Whether that message is neither old nor one that the peer had no credit for.
-bool Link::is_in_window(const ReceiveStream& stream, std::uint64_t sequence,
-                        const MessageRecord& record, Incoming& in) {
+bool LinkReceiver::is_in_window(const ReceiveStream& stream, std::uint64_t sequence,
+                                const MessageRecord& record, IncomingFrame& in) {
   if (static_cast<std::int64_t>(sequence - stream.expected) < 0) {
     count_duplicate(record);
     return false;
@@ -71,9 +70,9 @@ bool Link::is_in_window(const ReceiveStream& stream, std::uint64_t sequence,
 }
 
 // A message that cannot be delivered from its frame right now: old, early, cancelled, or stalled.
-void Link::on_early_message(ReceiveStream& stream, std::uint64_t sequence,
-                            const MessageRecord& record, const std::byte* payload, Incoming& in,
-                            bool is_busy) {
+void LinkReceiver::on_early_message(ReceiveStream& stream, std::uint64_t sequence,
+                                    const MessageRecord& record, const std::byte* payload,
+                                    IncomingFrame& in, bool is_busy) {
   const bool is_next = sequence == stream.expected;
   const bool is_cancelled = (record.flags & kMarkCancelled) != 0;
   if (!is_in_window(stream, sequence, record, in)) return;
@@ -102,9 +101,9 @@ void Link::on_early_message(ReceiveStream& stream, std::uint64_t sequence,
 
 // If `first` of a run waits in this frame, so do the `count` after it, as far as they are new and
 // in the window. Returns how many.
-std::uint32_t Link::hold_followers(const MessageRecord& first, std::uint32_t count,
-                                   const std::byte* payload, Incoming& in) {
-  ReceiveStream& stream = receive_[first.priority];
+std::uint32_t LinkReceiver::hold_followers(const MessageRecord& first, std::uint32_t count,
+                                           const std::byte* payload, IncomingFrame& in) {
+  ReceiveStream& stream = streams_[first.priority];
   const std::uint64_t sequence = widen(first.sequence, stream.expected);
   if (in.held == HeldFrames::kNone ||
       sequence - stream.expected >= stream.message_limit - stream.expected)
@@ -120,10 +119,10 @@ std::uint32_t Link::hold_followers(const MessageRecord& first, std::uint32_t cou
   return taken;
 }
 
-void Link::on_fragment_record(const FragmentRecord& record, const std::byte* payload,
-                              Incoming& in) {
+void LinkReceiver::on_fragment_record(const FragmentRecord& record, const std::byte* payload,
+                                      IncomingFrame& in) {
   const std::uint8_t priority = record.message.priority;
-  ReceiveStream& stream = receive_[priority];
+  ReceiveStream& stream = streams_[priority];
   const std::uint64_t sequence = widen(record.message.sequence, stream.expected);
   if (!is_in_window(stream, sequence, record.message, in)) return;
   if (stream.is_complete(sequence)) {
@@ -162,9 +161,10 @@ void Link::on_fragment_record(const FragmentRecord& record, const std::byte* pay
 }
 
 // Keeps the frame for one more thing in it; kNone, and the frame refused, when there is no room.
-std::uint32_t Link::hold(Incoming& in, std::uint8_t priority, bool is_next, bool is_busy) {
+std::uint32_t LinkReceiver::hold(IncomingFrame& in, std::uint8_t priority, bool is_next,
+                                 bool is_busy) {
   if (in.held == HeldFrames::kNone) {
-    const bool is_stalled = is_busy || has(waiting_mask_, priority);
+    const bool is_stalled = is_busy || waiting_.has(priority);
     const bool may_use_reserve = is_next && (in.shape.data_records == 1 || in.shape.has_fragment);
     const bool wants_share = !may_use_reserve || !held_.has_reserve(priority);
     const bool can_copy = held_.can_copy(in.frame->bytes.size());
@@ -182,33 +182,33 @@ std::uint32_t Link::hold(Incoming& in, std::uint8_t priority, bool is_next, bool
     }
     if (in.held == HeldFrames::kNone) {
       in.is_refused = true;
-      if (is_stalled) stalled_mask_ |= bit(priority);
+      if (is_stalled) stalled_.add(priority);
       return HeldFrames::kNone;
     }
     if (!has_buffer) in.copy = held_.copy(in.held, in.frame->bytes);
     // A socket's first window is used up long before the buffers are.
     const bool fills_window =
         !is_next && config_.copied_frames_max > 0 &&
-        held_.held() * in.frame->bytes.size() * 2 >= receive_[priority].window_bytes();
-    if (!is_stalled && (!has_buffer || fills_window)) receive_[priority].widen_window();
+        held_.held() * in.frame->bytes.size() * 2 >= streams_[priority].window_bytes();
+    if (!is_stalled && (!has_buffer || fills_window)) streams_[priority].widen_window();
   }
   held_.add_reference(in.held);
   return in.held;
 }
 
 // Gives a frame that was just held a buffer of the sink's. False: there is none.
-bool Link::copy_borrowed(Incoming& in) {
+bool LinkReceiver::copy_borrowed(IncomingFrame& in) {
   std::uintptr_t handle = 0;
   in.copy = sink_.copy_frame(in.frame->bytes, handle);
   held_.set_handle(in.held, handle);
   return in.copy != nullptr;
 }
 
-void Link::drop_frame(std::uint32_t index) {
+void LinkReceiver::drop_frame(std::uint32_t index) {
   held_.drop(index, [this](std::uintptr_t handle) { sink_.release_frame(handle); });
 }
 
-void Link::release_slot(ReceiveStream& stream, std::uint64_t sequence) {
+void LinkReceiver::release_slot(ReceiveStream& stream, std::uint64_t sequence) {
   ReceiveSlot& slot = stream.slot(sequence);
   if (const auto* whole = std::get_if<WholeMessage>(&slot.content)) drop_frame(whole->frame);
   if (auto* pieces = std::get_if<PieceList>(&slot.content)) {
@@ -220,7 +220,8 @@ void Link::release_slot(ReceiveStream& stream, std::uint64_t sequence) {
 
 // Delivers the next slots together, as far as they have whole messages of one type. Returns how
 // many were taken. Clears `takes_bursts` if the endpoint took none.
-std::uint32_t Link::drain_burst(std::uint8_t priority, ReceiveStream& stream, bool& takes_bursts) {
+std::uint32_t LinkReceiver::drain_burst(std::uint8_t priority, ReceiveStream& stream,
+                                        bool& takes_bursts) {
   Scratch<std::span<const std::byte>, kDeliverBurst> payloads;
   const std::uint64_t first = stream.expected;
   const std::uint32_t type = stream.slot(first).type;
@@ -242,9 +243,9 @@ std::uint32_t Link::drain_burst(std::uint8_t priority, ReceiveStream& stream, bo
 }
 
 // Delivers from the slots as long as the next message is there and its endpoint takes it.
-std::uint32_t Link::drain(std::uint8_t priority, ReceiveStream& stream) {
+std::uint32_t LinkReceiver::drain(std::uint8_t priority, ReceiveStream& stream) {
   std::uint32_t taken = 0;
-  put(waiting_mask_, priority, false);
+  waiting_.remove(priority);
   bool tries_burst = true;
   while (stream.is_complete(stream.expected)) {
     if (tries_burst) {
@@ -266,7 +267,7 @@ std::uint32_t Link::drain(std::uint8_t priority, ReceiveStream& stream) {
       result = deliver(priority, slot.type, slot.flags, slot.length, {gathered_.data(), count});
     }
     if (result == DeliverResult::kBusy) {
-      put(waiting_mask_, priority, true);
+      waiting_.add(priority);
       break;
     }
     ++taken;
@@ -277,41 +278,13 @@ std::uint32_t Link::drain(std::uint8_t priority, ReceiveStream& stream) {
   return taken;
 }
 
-std::uint32_t Link::redeliver(Nanos) {
+std::uint32_t LinkReceiver::redeliver() {
   std::uint32_t taken = 0;
   for (std::uint8_t p = 0; p < kPriorities; ++p) {
-    if (has(waiting_mask_, p)) taken += drain(p, receive_[p]);
+    if (waiting_.has(p)) taken += drain(p, streams_[p]);
   }
   flush_outcomes();
   return taken;
-}
-
-// The next `count` messages, from `expected` on, have ended. Their outcome joins the run of those
-// just before them.
-[[gnu::hot]] void Link::consume(std::uint8_t priority, ReceiveStream& stream, std::uint32_t count,
-                                std::uint64_t bytes, Outcome outcome) {
-  if (ended_.count == 0 || ended_.priority != priority || ended_.outcome != outcome) {
-    flush_outcomes();
-    ended_.first = stream.expected;
-    ended_.priority = priority;
-    ended_.outcome = outcome;
-  }
-  ended_.count += count;
-  stream.expected += count;
-  stream.bytes_consumed += bytes;
-  put(stalled_mask_, priority, false);
-}
-
-[[gnu::hot]] void Link::flush_outcomes() {
-  if (ended_.count == 0) return;
-  receive_[ended_.priority].add_outcomes(ended_.first, ended_.count, ended_.outcome);
-  outcome_mask_ |= bit(ended_.priority);
-  ended_.count = 0;
-  update_windows(ended_.priority);
-}
-
-void Link::update_windows(std::uint8_t priority) {
-  if (receive_[priority].raise_limits()) window_mask_ |= bit(priority);
 }
 
 }  // namespace ringroad
