@@ -237,7 +237,7 @@ FrameError Link::on_early_frame(RecordCursor records, FrameSession session, Nano
   return taken;
 }
 
-[[gnu::hot]] void Link::process_run(ReceivedRun& run, Nanos now) {
+[[gnu::always_inline]] inline void Link::process_run(ReceivedRun& run, Nanos now) {
   liveness_.on_word(path_.packets().count() > 0, now);
   receiver_.begin_run();
   for (IncomingFrame& in : run.frames()) {
@@ -254,7 +254,8 @@ FrameError Link::on_early_frame(RecordCursor records, FrameSession session, Nano
   for (const IncomingFrame& in : run.frames()) acks_.on_frame(in, now);
 }
 
-[[gnu::hot]] void Link::process_records(ReceivedRun& run, IncomingFrame& in, Nanos now) {
+[[gnu::always_inline]] inline void Link::process_records(ReceivedRun& run, IncomingFrame& in,
+                                                         Nanos now) {
   RecordCursor records(in.frame->bytes.data(), in.shape.header);
   // Behind a socket, a second wake-up for the outcome would cost more than postponing saves.
   if (run.frame_count == 1 && in.shape.data_records == 1 && config_.reply_wait == Nanos{})

@@ -249,8 +249,8 @@ Nanos LinkPath::probe_deadline(Nanos dead_after) const {
   const Nanos timeout =
       round_trip_.probe_timeout() + (unasked_bytes_ != 0 ? stream_ack_delay() : kAckDelay);
   const Nanos backed_off = timeout * (std::int64_t{1} << std::min(probe_count_, 16u));
-  const Nanos most =
-      std::max({timeout, config_.keepalive_interval, dead_after / Liveness::kProbesUntilDead});
+  const Nanos most = std::max(std::max(timeout, config_.keepalive_interval),
+                              dead_after / Liveness::kProbesUntilDead);
   return sent_.waiting_since() + std::min(backed_off, most);
 }
 

@@ -114,7 +114,7 @@ class LinkPath {
   // Sends a probe if one is due, and releases what waits for the pace.
   void on_time(Nanos dead_after, Nanos now);
   Nanos next_deadline(Nanos dead_after) const {
-    return std::min({sent_.loss_time(), probe_deadline(dead_after), open_time_});
+    return std::min(std::min(sent_.loss_time(), open_time_), probe_deadline(dead_after));
   }
   bool is_unprobed() const { return probe_count_ == 0 && sent_.count() > 0; }
   // Asks at once for what may have got lost.

@@ -154,12 +154,11 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
       payload += std::size_t{taken} * record.length;
     } else {
       taken = std::min(count, static_cast<std::uint32_t>(room));
-      for (std::size_t at = run.count, end = at + taken; at < end; ++at) {
-        run.payloads.items[at] = {payload, record.length};
-        run.rests.items[at] = {};
-        run.sources.items[at][0] = &in;
-        payload += record.length;
-      }
+      std::span<const std::byte>* to = &run.payloads.items[run.count];
+      const std::size_t length = record.length;
+      for (const auto* const last = to + taken; to != last; payload += length)
+        *to++ = {payload, length};
+      run.bytes += taken * length;
       run.count += taken;
     }
     record.sequence += taken;
@@ -186,8 +185,7 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
     run.unfinished_bytes = 0;
   }
   // A frame has at most one fragment of a message.
-  run.pieces.items[run.piece_count] = {payload, record.length};
-  run.piece_sources.items[run.piece_count++] = &in;
+  run.pieces.items[run.piece_count++] = {payload, record.length};
   run.unfinished_bytes += record.length;
   if (run.unfinished_bytes < message.length) return;
 
@@ -195,15 +193,14 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
   // Controls between its fragments may have had the earlier messages refused.
   const ReceiveStream& stream = streams_[message.priority];
   if (pieces == 2 && message.sequence == static_cast<std::uint32_t>(stream.expected + run.count)) {
-    run.payloads.items[run.count] = run.pieces.items[0];
-    run.rests.items[run.count] = run.pieces.items[1];
-    run.sources.items[run.count++] = {run.piece_sources.items[0], &in};
-    run.has_rests = true;
+    run.pad_rests();
+    run.payloads.items[run.count++] = run.pieces.items[0];
+    run.rests.items[run.rest_count++] = run.pieces.items[1];
+    run.bytes += message.length;
     return;
   }
   deliver_gathered(run);
-  deliver_pieces(message, std::span(run.pieces.items).first(pieces),
-                 std::span(run.piece_sources.items).first(pieces));
+  deliver_pieces(run, message, std::span(run.pieces.items).first(pieces));
 }
 
 [[gnu::hot]] void LinkReceiver::on_data(ReceivedRun& run, IncomingFrame& in, RecordCursor& cursor) {
@@ -230,8 +227,9 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
 // The endpoint takes as many as it can at once. The next one is then handled alone, which may hold
 // its frames. If it took none, each is handled alone.
 [[gnu::hot]] void LinkReceiver::deliver_run(ReceivedRun& run) {
-  const std::size_t count = std::exchange(run.count, 0);
-  const std::size_t rests = std::exchange(run.has_rests, false) ? count : 0;
+  if (run.rest_count != 0) run.pad_rests();
+  const std::size_t count = std::exchange(run.count, 0), rests = std::exchange(run.rest_count, 0);
+  const std::uint64_t bytes = std::exchange(run.bytes, 0);
   const ReceiveStream& stream = streams_[run.priority];
   const std::uint64_t first = stream.expected;
   for (std::size_t at = 0; at < count;) {
@@ -239,32 +237,37 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
     if (count - at > 1 && stream.expected == first + at && !stream.has_slots()) {
       done = deliver_burst({config_.peer, MessageType{run.type}, Priority{run.priority},
                             std::span(run.payloads.items).first(count).subspan(at),
-                            std::span(run.rests.items).first(rests).subspan(std::min(at, rests))});
+                            std::span(run.rests.items).first(rests).subspan(std::min(at, rests))},
+                           at == 0 ? bytes : 0);
     }
     at += done;
     for (const std::size_t end = done == 0 ? count : std::min(at + 1, count); at < end; ++at) {
-      const std::array pieces{run.payloads.items[at], run.rests.items[at]};
+      const std::array pieces{run.payloads.items[at],
+                              rests == 0 ? std::span<const std::byte>{} : run.rests.items[at]};
       const MessageRecord record{
           .priority = run.priority,
           .type = run.type,
           .sequence = static_cast<std::uint32_t>(first + at),
           .length = static_cast<std::uint32_t>(pieces[0].size() + pieces[1].size())};
       if (pieces[1].empty()) {
-        on_message_record(record, pieces[0].data(), *run.sources.items[at][0]);
+        on_message_record(record, pieces[0].data(), run.frame_of(pieces[0].data()));
       } else {
-        deliver_pieces(record, pieces, run.sources.items[at]);
+        deliver_pieces(run, record, pieces);
       }
     }
   }
 }
 
-// Returns how many of the messages, which are next in order, were taken.
-std::size_t LinkReceiver::deliver_burst(const InboundBurst& burst) {
+// Returns how many of the messages, which are next in order, were taken. `bytes`: of all of them,
+// or 0 if the caller does not know.
+std::size_t LinkReceiver::deliver_burst(const InboundBurst& burst, std::uint64_t bytes) {
   const std::size_t done = sink_.on_messages(burst);
   RR_CHECK(done <= burst.payloads.size());
   if (done == 0) return 0;
-  std::uint64_t bytes = 0;
-  for (std::size_t i = 0; i < done; ++i) bytes += burst.length(i);
+  if (bytes == 0 || done < burst.payloads.size()) {
+    bytes = 0;
+    for (std::size_t i = 0; i < done; ++i) bytes += burst.length(i);
+  }
   statistics_.messages_received += done;
   statistics_.payload_bytes_received += bytes;
   const std::uint8_t priority = burst.priority.value;
@@ -273,9 +276,8 @@ std::size_t LinkReceiver::deliver_burst(const InboundBurst& burst) {
   return done;
 }
 
-// A whole message in fragments of this run. `frames` has the frame of each.
-void LinkReceiver::deliver_pieces(const MessageRecord& record, Pieces pieces,
-                                  std::span<IncomingFrame* const> frames) {
+// A whole message in fragments of this run.
+void LinkReceiver::deliver_pieces(ReceivedRun& run, const MessageRecord& record, Pieces pieces) {
   ReceiveStream& stream = streams_[record.priority];
   const bool is_next =
       record.sequence == static_cast<std::uint32_t>(stream.expected) && !stream.has_slots();
@@ -283,7 +285,7 @@ void LinkReceiver::deliver_pieces(const MessageRecord& record, Pieces pieces,
                                    ? deliver(record.priority, record.type, 0, record.length, pieces)
                                    : DeliverResult::kBusy;
   if (result == DeliverResult::kBusy) [[unlikely]]
-    return hold_pieces(record, pieces, frames);
+    return hold_pieces(run, record, pieces);
   consume(record.priority, stream, 1, record.length, outcome_of(result));
 }
 
@@ -291,17 +293,15 @@ void LinkReceiver::deliver_pieces(const MessageRecord& record, Pieces pieces,
 void LinkReceiver::hold_unfinished(ReceivedRun& run) {
   const std::size_t pieces = std::exchange(run.piece_count, 0);
   deliver_gathered(run);
-  hold_pieces(run.unfinished, std::span(run.pieces.items).first(pieces),
-              std::span(run.piece_sources.items).first(pieces));
+  hold_pieces(run, run.unfinished, std::span(run.pieces.items).first(pieces));
 }
 
 // The first fragments of a message, in order.
-void LinkReceiver::hold_pieces(const MessageRecord& record, Pieces pieces,
-                               std::span<IncomingFrame* const> frames) {
+void LinkReceiver::hold_pieces(ReceivedRun& run, const MessageRecord& record, Pieces pieces) {
   FragmentRecord fragment{.message = record};
-  for (std::size_t i = 0; i < pieces.size(); ++i) {
-    fragment.length = static_cast<std::uint32_t>(pieces[i].size());
-    on_fragment_record(fragment, pieces[i].data(), *frames[i]);
+  for (const auto piece : pieces) {
+    fragment.length = static_cast<std::uint32_t>(piece.size());
+    on_fragment_record(fragment, piece.data(), run.frame_of(piece.data()));
     fragment.offset += fragment.length;
   }
 }

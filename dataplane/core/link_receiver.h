@@ -98,12 +98,10 @@ class LinkReceiver {
   void gather_fragment(ReceivedRun& run, const FragmentRecord& record, const std::byte* payload,
                        IncomingFrame& in);
   void deliver_run(ReceivedRun& run);
-  std::size_t deliver_burst(const InboundBurst& burst);
-  void deliver_pieces(const MessageRecord& record, Pieces pieces,
-                      std::span<IncomingFrame* const> frames);
+  std::size_t deliver_burst(const InboundBurst& burst, std::uint64_t bytes = 0);
+  void deliver_pieces(ReceivedRun& run, const MessageRecord& record, Pieces pieces);
   void hold_unfinished(ReceivedRun& run);
-  void hold_pieces(const MessageRecord& record, Pieces pieces,
-                   std::span<IncomingFrame* const> frames);
+  void hold_pieces(ReceivedRun& run, const MessageRecord& record, Pieces pieces);
   void consume(std::uint8_t priority, ReceiveStream& stream, std::uint32_t count,
                std::uint64_t bytes, Outcome outcome);
   void update_windows(std::uint8_t priority);

@@ -39,20 +39,22 @@ std::uint32_t note_alike(const MessageQueue& messages, const MessageTraits& trai
   // a long one asks for its own lines.
   const bool is_short = length <= kAskedForBytesMax;
   const Likeness likeness = Likeness::of(traits);
-  const auto note = [&](const MessageBody& body) {
-    if (is_short) __builtin_prefetch(body.payload);
-    *piece++ = {body.payload, length};
-  };
-  note(messages.body(first));
-  room -= length;
-  std::uint64_t at = first + 1;
-  while (at < end && room >= length && messages.shares_record(at, likeness)) {
+  std::uint64_t at = first;
+  do {
     std::span<const MessageBody> run = messages.run(at, end);
     if (run.size() * length > room) run = run.first(room / length);
-    for (const MessageBody& body : run) note(body);
+    if (is_short) {
+#pragma GCC unroll 4
+      for (const MessageBody& body : run) {
+        __builtin_prefetch(body.payload);
+        *piece++ = {body.payload, length};
+      }
+    } else {
+      for (const MessageBody& body : run) *piece++ = {body.payload, length};
+    }
     at += run.size();
     room -= run.size() * length;
-  }
+  } while (at < end && room >= length && messages.shares_record(at, likeness));
   return static_cast<std::uint32_t>(at - first);
 }
 

@@ -82,8 +82,8 @@ class LinkSession {
   // Hellos get rarer up to `keepalive_interval`. The link ends the secrets at secret_end().
   void on_time(Nanos keepalive_interval, Nanos now);
   Nanos next_deadline() const {
-    return std::min(
-        {retire_time_, secret_end_, state_ == LinkState::kConnecting ? hello_time_ : kNever});
+    const Nanos secret_time = std::min(retire_time_, secret_end_);
+    return state_ == LinkState::kConnecting ? std::min(secret_time, hello_time_) : secret_time;
   }
 
   // ---- secrets ----

@@ -98,7 +98,7 @@ class MessageQueue {
   }
   OutboundMessage at(std::uint64_t sequence) const {
     OutboundMessage message;
-    join(traits(sequence), bodies_[place(sequence)], message);
+    join(Likeness::of(traits(sequence)), bodies_[place(sequence)], message);
     return message;
   }
   // Message `first` and those behind it in its run, up to `end`.
@@ -120,7 +120,9 @@ class MessageQueue {
       if (common.is_cancelled()) continue;
       if (common.is_note()) copied.notes += bodies.size();
       const std::size_t first = copied.count;
-      for (const MessageBody& body : bodies) join(common, body, to[copied.count++]);
+      const Likeness likeness = Likeness::of(common);  // in registers
+#pragma GCC unroll 4
+      for (const MessageBody& body : bodies) join(likeness, body, to[copied.count++]);
       copied.is_one_flow = copied.is_one_flow && are_of_one_flow(to[first], to[0]);
     }
     return copied;
@@ -150,8 +152,10 @@ class MessageQueue {
       const OutboundMessage* const run = next;
       const OutboundMessage* const run_end =
           next + std::min(static_cast<std::uint64_t>(end - next), -sequence & run_mask);
-      for (; next != run_end && Likeness::of(*next) == newest; ++next) {
-        *to++ = {next->payload, next->token};
+#pragma GCC unroll 4
+      for (; next != run_end; ++next) {
+        if (Likeness::of(*next) != newest) break;
+        std::memcpy(to++, reinterpret_cast<const std::byte*>(next) + sizeof newest, sizeof *to);
       }
       sequence += static_cast<std::uint64_t>(next - run);
       if (next == end || next->is_cancelled() || !accepts(*next)) break;
@@ -199,7 +203,7 @@ class MessageQueue {
 
   std::size_t place(std::uint64_t sequence) const { return (sequence - origin_) & mask_; }
   // Half by half, as both have long been in the cache.
-  static void join(const MessageTraits& traits, const MessageBody& body, OutboundMessage& message) {
+  static void join(const Likeness& traits, const MessageBody& body, OutboundMessage& message) {
     auto* const to = reinterpret_cast<std::byte*>(&message);
     std::memcpy(to, &traits, sizeof traits);
     std::memcpy(to + sizeof traits, &body, sizeof body);

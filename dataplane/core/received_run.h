@@ -65,21 +65,35 @@ struct ReceivedRun {
   Scratch<IncomingFrame, kRunFramesMax> opened;
   std::size_t frame_count = 0;
   std::span<IncomingFrame> frames() { return std::span(opened.items).first(frame_count); }
+  // Only a message that has to wait needs its frame, so that is not noted for each.
+  IncomingFrame& frame_of(const std::byte* payload) {
+    IncomingFrame* in = opened.items.data();
+    const auto offset = [payload](const IncomingFrame& one) {
+      return reinterpret_cast<std::uintptr_t>(payload) -
+             reinterpret_cast<std::uintptr_t>(one.frame->bytes.data());
+    };
+    while (offset(*in) >= in->frame->bytes.size()) ++in;
+    return *in;
+  }
 
   // Messages of one priority and type that are next in order, and not delivered yet.
   std::uint8_t priority = 0;
   std::uint32_t type = 0;
   std::size_t count = 0;
-  bool has_rests = false;
-  Scratch<Bytes, kDeliverBurst> payloads, rests;
-  Scratch<std::array<IncomingFrame*, 2>, kDeliverBurst> sources;  // the frames of both
+  std::uint64_t bytes = 0;
+  Scratch<Bytes, kDeliverBurst> payloads;
+  // The second fragments of the first `rest_count` messages. Short messages have none.
+  std::size_t rest_count = 0;
+  Scratch<Bytes, kDeliverBurst> rests;
+  void pad_rests() {
+    while (rest_count < count) rests.items[rest_count++] = {};
+  }
 
   // The first fragments of the message after them.
   MessageRecord unfinished;
   std::uint32_t unfinished_bytes = 0;
   std::size_t piece_count = 0;
   Scratch<Bytes, kRunFramesMax> pieces;
-  Scratch<IncomingFrame*, kRunFramesMax> piece_sources;
 };
 
 }  // namespace ringroad
