@@ -114,6 +114,7 @@ void EthdevPort::assume_card() {
   capabilities_ = {.kind = options_.kind,
                    .driver = "no card yet",
                    .mtu = options_.mtu,
+                   .card_ring_packets = options_.card_descriptors,
                    .absence = options_.absence};
   if (options_.queues > 1) {
     fall_short(absl::StrCat(options_.queues,
@@ -145,6 +146,11 @@ absl::Status EthdevPort::probe() {
   capabilities_.fills_udp_checksum = plan_.conf.txmode.offloads != 0;
   // Behind virtio is a program of the host's, which copies each packet.
   capabilities_.is_read_by_core = capabilities_.driver.starts_with("net_virtio");
+  // These report a lone packet at the next tick of a timer, also when they are polled: see
+  // i40e_calc_itr_interval() in DPDK, and rx_low_latency in its guide to ice.
+  constexpr std::array kHolding = {"net_i40e", "net_iavf", "net_ice"};
+  if (std::ranges::contains(kHolding, capabilities_.driver))
+    capabilities_.card_hold = microseconds(32);
   // These two carry more than their drivers say (ethdev_queue.h, factory.cc).
   const bool carries_more = options_.kind == "tap" || options_.kind == "af_packet";
   capabilities_.mtu = carries_more ? options_.mtu : plan_.mtu;
@@ -228,6 +234,7 @@ absl::Status EthdevPort::set_up_queues() {
   if (const int error = calls.adjust_descriptors(device, &receive, &transmit); error != 0) {
     return failed("sizing its queues", error, "choose another kind of port");
   }
+  if (options_.is_card && !started_) capabilities_.card_ring_packets = receive;
   // The default stands for "as far as the card allows".
   const std::uint16_t wanted = options_.card_descriptors, got = std::min(receive, transmit);
   if (wanted > Options{}.card_descriptors && got < wanted) {

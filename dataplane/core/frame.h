@@ -10,7 +10,8 @@
 //   8       4      destination session: chosen by the receiver; 0 only in a hello
 //   12      2      record slots: 16 bytes each, directly after the header
 //   14      1      padding bytes, after the payloads
-//   15      1      flags: kFlagAckMayWait, only with kExtensionDelayedAcks
+//   15      1      flags: kFlagAckMayWait with kExtensionDelayedAcks, and kFlagClaimsRing with
+//                  kExtensionCredit
 //   16      8      packet number
 //   24      4      frame bytes: header, records, payloads and trailer together
 //   28      4      source session
@@ -29,12 +30,14 @@
 //              consecutive sequences: the end of one message, whole ones, and the start of the
 //              next.
 //   outcome    kind prio outcome:u16  first sequence:u32  count:u32  zero:u32
-//   ack        kind range count:u8 stalled:u16  waited:u32  largest packet number:u64
+//   ack        kind range count:u8 stalled:u8 ring share:u8  waited:u32  largest packet number:u64
 //              + one slot for each two ranges: {gap:u32 length:u32} twice. The first range ends at
 //              `largest` (gap 0); each next ends `gap` packets below the start of the one before.
 //              Lengths count packets and are at least 1; in the last slot an unused pair is zero.
 //              `stalled` has a bit for each priority whose receiver does not read and of which a
 //              frame was left unacknowledged for want of room: send no more of it than probes.
+//              `ring share` is 0 but with kExtensionCredit and kFeatureWaits: how many of the
+//              peer's frames may wait in this end's card, as ring_share_code() writes it.
 //              `waited` is 0 but for a peer whose hello offered kFeatureWaits: the nanoseconds that
 //              packet `largest` may have spent at this end before the acknowledgement left.
 //   window     kind prio zero:u16  message limit:u32  byte limit:u64 (both absolute: the sequence,
@@ -147,7 +150,7 @@ inline constexpr std::uint64_t kHelloNoSecret = 1;  // it has none yet
 
 inline constexpr std::uint64_t kExtensionFullFrames = 1;   // fragments beside messages, and padding
 inline constexpr std::uint64_t kExtensionDelayedAcks = 2;  // kFlagAckMayWait
-inline constexpr std::uint64_t kExtensionCredit = 8;       // credit records and notes
+inline constexpr std::uint64_t kExtensionCredit = 8;       // credit records, notes and ring shares
 inline constexpr std::uint64_t kExtensions =
     kExtensionFullFrames | kExtensionDelayedAcks | kExtensionCredit;
 // Frames of kind echo. Only an end that has two ports, and two endpoints of its peer, offers it.
@@ -155,6 +158,8 @@ inline constexpr std::uint64_t kExtensionEchoes = 4;
 
 // More frames follow soon, and the sender's window does not need an acknowledgement yet.
 inline constexpr std::uint8_t kFlagAckMayWait = 1;
+// The sender has use for more than its even share of the receiver's ring (ring_shares.h).
+inline constexpr std::uint8_t kFlagClaimsRing = 2;
 
 inline constexpr std::uint16_t kCloseTellsAll = 1;  // a reason
 

@@ -15,10 +15,11 @@ const char* frame_error_name(FrameError error) {
 }
 
 std::size_t write_ack(std::byte* to, std::span<const PacketRange> newest_first,
-                      std::uint8_t stalled, std::uint32_t waited_ns) {
+                      std::uint8_t stalled, std::uint32_t waited_ns, std::uint8_t ring_share) {
   RR_CHECK(!newest_first.empty());
   AckRecord ack;
   ack.stalled = stalled;
+  ack.ring_share = ring_share;
   ack.waited_ns = waited_ns;
   ack.largest = newest_first.front().last;
   std::size_t count = 0;
@@ -46,10 +47,7 @@ std::size_t write_ack(std::byte* to, std::span<const PacketRange> newest_first,
 
 [[gnu::hot]] std::size_t read_ack(const std::byte* record, std::span<PacketRange> ranges) {
   const auto ack = load_record<AckRecord>(record);
-  if (ack.range_count == 0 || ack.range_count > kAckRangesMax ||
-      (ack.stalled >> kPriorities) != 0) {
-    return 0;
-  }
+  if (ack.range_count == 0 || ack.range_count > kAckRangesMax) return 0;
   std::uint64_t end = ack.largest;
   for (std::size_t i = 0; i < ack.range_count; ++i) {
     const auto range =
@@ -73,7 +71,8 @@ namespace {
 
 // Whether the header uses no extension that this end does not offer.
 bool is_offered(const FrameHeader& header, std::uint64_t extensions) {
-  const unsigned flags = (extensions & kExtensionDelayedAcks) != 0 ? kFlagAckMayWait : 0;
+  const unsigned flags = ((extensions & kExtensionDelayedAcks) != 0 ? kFlagAckMayWait : 0u) |
+                         ((extensions & kExtensionCredit) != 0 ? kFlagClaimsRing : 0u);
   return (header.flags & ~flags) == 0 &&
          (header.kind == static_cast<std::uint8_t>(FrameKind::kData) ||
           (header.flags | header.padding_bytes) == 0);

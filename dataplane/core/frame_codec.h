@@ -71,7 +71,8 @@ inline constexpr std::uint32_t kProgramIndexMax = 1'023;
 struct AckRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kAck);
   std::uint8_t range_count = 0;
-  std::uint16_t stalled = 0;  // a bit a priority
+  std::uint8_t stalled = 0;  // a bit a priority
+  std::uint8_t ring_share = 0;
   std::uint32_t waited_ns = 0;
   std::uint64_t largest = 0;
 };
@@ -159,7 +160,8 @@ inline std::size_t slots_of(const std::byte* record) {
 // Writes an ack record for `ranges`, newest first, and returns the slots used. A range whose gap or
 // length does not fit 32 bits ends the list.
 std::size_t write_ack(std::byte* to, std::span<const PacketRange> newest_first,
-                      std::uint8_t stalled = 0, std::uint32_t waited_ns = 0);
+                      std::uint8_t stalled = 0, std::uint32_t waited_ns = 0,
+                      std::uint8_t ring_share = 0);
 
 // Reads the ranges of the ack record at `record`, newest first, into `ranges` (room for
 // kAckRangesMax). Returns how many there are, 0 when the record is malformed.

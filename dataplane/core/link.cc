@@ -36,7 +36,7 @@ Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now,
       path_(config_, *this, statistics_, memory_.get()),
       sender_(config_, sink, statistics_, path_, memory_.get()),
       receiver_(config_, sink, statistics_, memory_.get()),
-      acks_(config_, statistics_, path_, receiver_) {
+      acks_(config_, statistics_, path_, receiver_, sink.ring_shares()) {
   RR_CHECK(config_.frame_bytes_max >= kFrameBytesMaxLeast &&
            config_.frame_bytes_max <= kFrameBytesMax);
   RR_CHECK(config_.lane < kLanesMax);

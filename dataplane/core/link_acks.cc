@@ -1,6 +1,7 @@
 #include "dataplane/core/link_acks.h"
 
 #include <limits>
+#include <utility>
 
 namespace ringroad {
 namespace {
@@ -11,6 +12,7 @@ constexpr std::uint32_t kAckDelayFrames = 32;
 
 void LinkAcks::reset() {
   received_.reset();
+  claiming_frames_ = 0;
   clear_wants();
 }
 
@@ -21,6 +23,7 @@ void LinkAcks::clear_wants() {
 }
 
 [[gnu::hot]] void LinkAcks::on_frame(const IncomingFrame& in, Nanos now) {
+  claiming_frames_ += (in.shape.header.flags & kFlagClaimsRing) != 0;
   if (in.is_refused) [[unlikely]] {
     ++statistics_.held_frames_full;
     is_due_ = true;  // of the other frames: shows the peer that this end lives
@@ -55,7 +58,7 @@ void LinkAcks::note_asked(const FrameShape& shape, bool is_in_order, Nanos now) 
   }
 }
 
-bool LinkAcks::put(FrameDraft& draft, SentPacket& packet, bool tells_waits, Nanos now) {
+bool LinkAcks::put(FrameDraft& draft, SentPacket& packet, const LinkSession& session, Nanos now) {
   clear_wants();
   PacketRange ranges[kAckRangesMax];
   const std::size_t slots = draft.room() / kRecordSlotBytes;
@@ -65,9 +68,13 @@ bool LinkAcks::put(FrameDraft& draft, SentPacket& packet, bool tells_waits, Nano
   packet.has_ack = true;
   packet.largest_acked = ranges[0].last;
   constexpr std::int64_t kWaitMost = std::numeric_limits<std::uint32_t>::max();
-  const std::int64_t waited = tells_waits ? std::min((now - asked_).count, kWaitMost) : 0;
+  const std::int64_t waited = session.tells_waits() ? std::min((now - asked_).count, kWaitMost) : 0;
+  const bool shares = ring_ != nullptr && session.tells_waits() && session.uses(kExtensionCredit);
+  const std::uint32_t share =
+      shares ? ring_->share(claim_, std::exchange(claiming_frames_, 0), came_, now) : 0;
   draft.take_slots(write_ack(draft.next_record(), std::span(ranges).first(count),
-                             receiver_.stalled().bits, static_cast<std::uint32_t>(waited)));
+                             receiver_.stalled().bits, static_cast<std::uint32_t>(waited),
+                             ring_share_code(share)));
   return true;
 }
 

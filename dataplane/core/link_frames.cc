@@ -81,7 +81,8 @@ std::size_t Link::write_size_probe(Nanos now, std::span<std::byte> out) {
                                ? sender_.ready().any()
                                : sender_.sendable().any() && !session_.tells_waits();
   const bool may_wait = is_followed && !draft.repeats && session_.uses(kExtensionDelayedAcks);
-  return path_.may_ack_wait(packet, may_wait) ? kFlagAckMayWait : 0;
+  return static_cast<std::uint8_t>((path_.may_ack_wait(packet, may_wait) ? kFlagAckMayWait : 0) |
+                                   (path_.claims_ring() ? kFlagClaimsRing : 0));
 }
 
 // Returns the frame's size, or 0 when there is nothing to send.
@@ -116,8 +117,7 @@ std::size_t Link::write_size_probe(Nanos now, std::span<std::byte> out) {
 
 void Link::put_controls(FrameDraft& draft, SentPacket& packet, Nanos now) {
   // If nothing could be taken yet, the peer shall still know that we are here.
-  if (acks_.is_wanted() && !acks_.put(draft, packet, session_.tells_waits(), now))
-    path_.want_ping();
+  if (acks_.is_wanted() && !acks_.put(draft, packet, session_, now)) path_.want_ping();
   if (!path_.packets().has_room()) return;
   receiver_.put_windows(draft, packet);
   if (packet.windows != 0 && session_.is_offer_due()) [[unlikely]] {
@@ -320,7 +320,7 @@ void Link::on_control(const std::byte* record, Nanos now) {
 
 void Link::on_ack(const std::byte* record, Nanos now) {
   receiver_.flush_outcomes();
-  const PrioritySet stalled{static_cast<std::uint8_t>(load_record<AckRecord>(record).stalled)};
+  const PrioritySet stalled{load_record<AckRecord>(record).stalled};
   if (stalled.any()) [[unlikely]]
     sender_.on_stalled(stalled, now);
   const bool was_long_path = path_.congestion().is_long_path();

@@ -11,6 +11,8 @@ namespace {
 // By each frame that is acknowledged. A lost frame is repeated in one to three, so this is enough
 // on a path that loses half of them. Where fewer arrive, a link does not send all the more.
 constexpr std::uint32_t kRepeatsAllowed = 4;
+constexpr std::uint32_t kUrgentRingFrames =
+    2;                                      // of priority 0, beyond the share of the peer's ring
 constexpr std::uint32_t kOutageProbes = 3;  // RFC 9002, section 7.6.1
 // A stream asks for an acknowledgement at least this often: 128 frames at an MTU of 1,500.
 constexpr std::uint64_t kUnaskedBytesMax = std::uint64_t{128} * 1'472;
@@ -41,7 +43,9 @@ void LinkPath::begin(const Terms& terms, Nanos now) {
   congestion_.begin(signals, std::uint64_t{config_.flight_frames_max} * agreed_frame_bytes_, now);
   round_trip_ = RoundTrip(terms.first_round_trip, config_.probe_timeout_min);
   repeats_left_ = config_.flight_frames_max;
-  excused_bytes_ = unasked_bytes_ = 0;
+  excused_bytes_ = unasked_bytes_ = excused_frames_ = 0;
+  ring_ = {};
+  is_ring_full_ = false;
   open_time_ = kNever;
   open_ = PrioritySet::all();
 }
@@ -110,6 +114,12 @@ void LinkPath::put_size_probe(FrameDraft& draft, Nanos now) {
   } else {
     open_ = congestion_.has_urgent_room(flight) ? PrioritySet::only(0) : PrioritySet{};
   }
+  const std::uint32_t frames =
+      sent_.window_frames() - std::min(sent_.window_frames(), excused_frames_);
+  is_ring_full_ = ring_.is_on() && frames >= ring_.frames(now);
+  if (is_ring_full_)
+    open_ = frames < ring_.frames(now) + kUrgentRingFrames ? open_ & PrioritySet::only(0)
+                                                           : PrioritySet{};
 }
 
 [[gnu::hot]] bool LinkPath::maybe_ask(FrameDraft& draft, SentPacket& packet, Nanos ping_interval,
@@ -143,7 +153,8 @@ void LinkPath::put_size_probe(FrameDraft& draft, Nanos now) {
                                      ? congestion_.ack_interval_bytes()
                                      : std::uint64_t{config_.flight_frames_max} * frame_bytes_ / 4;
   unasked_bytes_ += packet.frame_bytes;
-  if (is_followed && sent_.has_room() && unasked_bytes_ < std::min(kUnaskedBytesMax, interval))
+  if (is_followed && !is_ring_full_ && sent_.has_room() &&
+      unasked_bytes_ < std::min(kUnaskedBytesMax, interval))
     return true;
   unasked_bytes_ = 0;
   return false;
@@ -158,6 +169,7 @@ Nanos LinkPath::stream_ack_delay() const {
 
 void LinkPath::excuse_flight(Nanos now) {
   excused_bytes_ = sent_.window_bytes();
+  excused_frames_ = sent_.window_frames();
   excused_end_ = sent_.next_number();
   open_window(now);
 }
@@ -187,14 +199,19 @@ bool LinkPath::on_ack(const std::byte* record, Nanos waited, Nanos now) {
   if (detect_lost(now) > newly && was_silent && excused_bytes_ == 0) [[unlikely]]
     congestion_.on_outage(now);
   repeats_left_ = std::min(repeats_left_ + newly * kRepeatsAllowed, config_.flight_frames_max);
+  waited = waited + Nanos{ack.waited_ns};
   congestion_.on_acked({.largest = ack.largest,
                         .next = sent_.next_number(),
                         .bytes = acked_bytes,
                         .frames = newly,
                         .measured_bytes = sent_.measured_bytes(),
-                        .waited = Nanos{ack.waited_ns} + waited},
+                        .waited = waited},
                        round_trip_, now);
-  if (ack.largest >= excused_end_) excused_bytes_ = 0;
+  if (ack.largest >= excused_end_) excused_bytes_ = excused_frames_ = 0;
+  if (ack.ring_share != 0) {
+    if (sent_.measured_bytes() != 0) ring_.on_round_trip(round_trip_.latest(), waited);
+    ring_.on_ack(newly, ring_share_frames(ack.ring_share), round_trip_.latest(), now);
+  }
   open_window(now);
   report_round_trip();
   if (round_trip_.smallest() > Nanos{})

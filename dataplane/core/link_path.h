@@ -1,6 +1,6 @@
 // A link's path to its peer: the length of frames, the round trip, the packets in flight, the
-// congestion window and the probes. It says which priorities may send, and finds out what became of
-// each packet. It knows nothing of the messages in them.
+// congestion window, the share of the peer's ring and the probes. It says which priorities may
+// send, and finds out what became of each packet. It knows nothing of the messages in them.
 //
 // The most urgent priority is Raft's, and has more room than the others. Frames that repeat lost
 // messages have a budget besides. Owned by a Link.
@@ -101,6 +101,7 @@ class LinkPath {
   [[nodiscard]] bool may_ack_wait(const SentPacket& packet, bool is_followed);
   // The longest that it then waits.
   Nanos stream_ack_delay() const;
+  bool claims_ring() const { return ring_.claims(sent_.window_frames()); }
   // The peer has no place for what is in flight: its receiver does not read. That is not the path's
   // doing, so it takes no room in the window.
   [[gnu::cold]] void excuse_flight(Nanos now);
@@ -133,6 +134,7 @@ class LinkPath {
   PrioritySet open_ = PrioritySet::all();
   bool ping_due_ = false;
   bool pings_alone_ = false;
+  bool is_ring_full_ = false;  // this link's share of it
   std::uint32_t size_probe_bytes_ = 0;
   std::uint32_t repeats_left_;  // frames that may repeat what was lost: see kRepeatsAllowed
   std::uint32_t frame_bytes_ = 0, whole_bytes_max_ = 0, fragment_bytes_ = 0;
@@ -143,6 +145,8 @@ class LinkPath {
   Nanos open_time_ = kNever;         // when the pacer releases messages that wait only for it
   // See excuse_flight(). Until a packet from `excused_end_` on is acknowledged.
   std::uint64_t excused_bytes_ = 0, excused_end_ = 0;
+  std::uint32_t excused_frames_ = 0;
+  RingLimit ring_;
 
   const LinkConfig& config_;
   PacketOwner& owner_;

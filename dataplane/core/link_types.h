@@ -15,6 +15,7 @@
 #include "dataplane/core/frame.h"
 #include "dataplane/core/frame_seal.h"
 #include "dataplane/core/message.h"
+#include "dataplane/core/ring_shares.h"
 #include "dataplane/kernels/kernels.h"
 
 namespace ringroad {
@@ -51,6 +52,8 @@ struct LinkConfig {
   // In an exchange of requests and replies, an acknowledgement waits this long to share the frame
   // of the next message. For ports where each frame costs a system call.
   Nanos reply_wait{};
+  // The port's card may hide a received frame for so long. That counts as a wait for this end.
+  Nanos card_hold{};
   // Encrypt frames, which needs LinkSink::aead() and install_secret(). Otherwise they are plain.
   bool encrypts = false;
   bool accepts_plain = false;  // for an encrypting end: be plain toward a peer that is
@@ -203,6 +206,8 @@ class LinkSink {
   virtual const Kernels& kernels() const = 0;
   // The ciphers of an encrypting link; outlive it.
   virtual AeadLibrary* aead() { return nullptr; }
+  // Shares the ring that this link's frames arrive in, and outlives the link. Asked once, too.
+  virtual RingShares* ring_shares() { return nullptr; }
 
  protected:
   ~LinkSink() = default;

@@ -89,6 +89,7 @@ class SentPackets {
   std::uint64_t oldest_number() const { return count_ == 0 ? next_ : oldest_; }
   // In flight, of the congestion window.
   std::uint64_t window_bytes() const { return window_bytes_; }
+  std::uint32_t window_frames() const { return window_frames_; }
   // The size of the frame whose round trip the latest acknowledgement measured. 0: none.
   std::uint32_t measured_bytes() const { return measured_bytes_; }
   bool has_room() const { return count_ == 0 || next_ - oldest_ <= mask_; }
@@ -118,6 +119,7 @@ class SentPackets {
     is_probing_ = false;
     place(next_).sent = now;
     window_bytes_ += place(next_).window_bytes();
+    window_frames_ += place(next_).asks_ack_soon;
     in_flight_.set(next_);
     end_ = ++next_;
     ++count_;
@@ -238,7 +240,7 @@ class SentPackets {
   void reset() {
     in_flight_.clear_all();
     next_ = oldest_ = end_ = largest_acked_ = 0;
-    count_ = 0;
+    count_ = window_frames_ = 0;
     window_bytes_ = 0;
     reordering_ = {};
     any_acked_ = is_probing_ = false;
@@ -274,6 +276,7 @@ class SentPackets {
   void take(std::uint64_t number) {
     in_flight_.clear(number);
     window_bytes_ -= place(number).window_bytes();
+    window_frames_ -= place(number).asks_ack_soon;
     --count_;
   }
   void advance_oldest() {
@@ -295,7 +298,7 @@ class SentPackets {
   std::uint64_t oldest_ = 0;  // of those kept
   std::uint64_t end_ = 0;     // one past the newest kept
   std::uint64_t largest_acked_ = 0;
-  std::uint32_t count_ = 0;
+  std::uint32_t count_ = 0, window_frames_ = 0;
   std::uint32_t measured_bytes_ = 0;
   std::uint64_t window_bytes_ = 0;
   bool any_acked_ = false;

@@ -75,6 +75,7 @@ std::unique_ptr<Link> Node::Impl::make_link(const PeerConfig& peer, Prng prng, N
   link.accepts_plain = config.security.accept_plain;
   // waited_max() does not count the wait for another lcore.
   if (port.is_relayed) link.features &= ~kFeatureWaits;
+  link.card_hold = port.card_hold;
   if (port.is_socket) fit_to_socket(link, port.receive_buffer_bytes);
   if (lane == 0 && config.ports.size() > 1 && peer.second_address) {
     link.extensions |= kExtensionEchoes;
@@ -110,6 +111,7 @@ void Node::Impl::index_peers() {
     peer_index[peers_[i].config.node_id.value] = static_cast<std::int8_t>(i);
     peer_ids.push_back(peers_[i].config.node_id);
   }
+  ring.set_peers(peers_.size());
   pace_keepalives();
 }
 

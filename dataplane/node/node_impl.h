@@ -117,6 +117,7 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink, Router::Links {
     newly_outdated |= std::uint64_t{1} << (peer.value - 1);
   }
   AeadLibrary* aead() override { return library.get(); }
+  RingShares* ring_shares() override { return &ring; }
   const Kernels& kernels() const override {
     return config.kernels == nullptr ? best_kernels() : *config.kernels;
   }
@@ -183,6 +184,7 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink, Router::Links {
   const std::unique_ptr<AeadLibrary> library;  // null: frames are plain
   NodePort first_port;
   MappedTables ledger_tables;
+  RingShares ring{first_port.port.capabilities().card_ring_packets};
   Delivery delivery;
   Router router{delivery, *this, &ledger_tables};
   // Its endpoints in a row, which ends with null. Each pass visits them twice, and a search among

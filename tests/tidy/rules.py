@@ -34,7 +34,7 @@ LOOP_FILES = [
     "dataplane/lanes/lane_monitor.cc", "dataplane/host/receive_ring.cc",
     "dataplane/loop/loop.cc", "dataplane/core/link_frames.cc", "dataplane/core/link_sender*",
     "dataplane/core/link_receiver*", "dataplane/host/application_batches.cc",
-    "dataplane/core/link_acks.*", "dataplane/core/link_path.*",
+    "dataplane/core/link_acks.*", "dataplane/core/link_path.*", "dataplane/core/ring_shares.h",
     "dataplane/core/sent_packets.h", "dataplane/core/send_stream.h",
     "dataplane/core/message_queue.h", "dataplane/core/congestion.*", "dataplane/core/pacer.h",
     "dataplane/core/queue_delay.h", "dataplane/core/reordering.h", "dataplane/core/round_trip.h",

@@ -15,7 +15,7 @@ local HEADER_BYTES, SLOT_BYTES, CHECKSUM_BYTES = 32, 16, 4
 local header = {
   { "version", 0, 1 }, { "kind", 1, 1 }, { "lane", 2, 1 }, { "key_epoch", 3, 1 },
   { "source", 4, 2 }, { "destination", 6, 2 }, { "destination_session", 8, 4 }, { "slots", 12, 2 },
-  { "padding", 14, 1 }, { "ack_may_wait", 15, 1 }, { "packet", 16, 8 }, { "bytes", 24, 4 },
+  { "padding", 14, 1 }, { "flags", 15, 1 }, { "packet", 16, 8 }, { "bytes", 24, 4 },
   { "source_session", 28, 4 },
 }
 local priority = { "priority", 1, 1 }
@@ -25,7 +25,8 @@ local records = {
   fragment = { priority, { "flags", 2, 2 }, message_type, sequence, { "message_length", 12, 4 },
                { "offset", 16, 4 }, { "length", 20, 4 } },
   outcome = { priority, { "outcome", 2, 2 }, { "first", 4, 4 }, { "count", 8, 4 } },
-  ack = { { "ranges", 1, 1 }, { "stalled", 2, 2 }, { "waited_ns", 4, 4 }, { "largest", 8, 8 } },
+  ack = { { "ranges", 1, 1 }, { "stalled", 2, 1 }, { "ring_share", 3, 1 },
+          { "waited_ns", 4, 4 }, { "largest", 8, 8 } },
   window = { priority, { "message_limit", 4, 4 }, { "byte_limit", 8, 8 } },
   ping = { { "extensions", 8, 8 } },
   close = { { "reason", 2, 2 } },

@@ -46,6 +46,7 @@ class FuzzedLink final : public LinkSink {
     config.copied_frames_max = 4;
     config.backs_off_on_loss = config.pads_frames = true;
     config.encrypts = library != nullptr;
+    ring_.set_peers(1);
     link_ = std::make_unique<Link>(config, *this, Prng{1}, now_);
     out_.resize(config.frame_bytes_max);
     connect(peer_features);
@@ -109,6 +110,7 @@ class FuzzedLink final : public LinkSink {
   void on_link_state(NodeId, LinkState) override {}
   const Kernels& kernels() const override { return best_kernels(); }
   AeadLibrary* aead() override { return library_; }
+  RingShares* ring_shares() override { return &ring_; }
 
   void feed(std::span<const std::uint8_t> raw) {
     const auto as_bytes = std::as_bytes(raw);
@@ -156,7 +158,7 @@ class FuzzedLink final : public LinkSink {
     header.kind =
         static_cast<std::uint8_t>(header.kind % 8 == 1 ? FrameKind::kHello : FrameKind::kData);
     header.lane = header.key_epoch = 0;
-    header.flags &= kFlagAckMayWait;
+    header.flags &= kFlagAckMayWait | kFlagClaimsRing;
     header.source_node = 2;
     header.destination_node = 1;
     header.frame_bytes = static_cast<std::uint32_t>(frame.size());
@@ -247,6 +249,7 @@ class FuzzedLink final : public LinkSink {
   }
 
   Nanos now_ = seconds(1);
+  RingShares ring_{16};
   std::unique_ptr<Link> link_;
   std::vector<std::byte> out_;
   std::uint32_t own_session_ = 0;

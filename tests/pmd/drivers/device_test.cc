@@ -397,6 +397,12 @@ TEST_F(DeviceTest, GveIsAskedForItsLinkByAnotherThread) {
   EXPECT_EQ(device_->questions_by_lcore, 0u);
 }
 
+TEST_F(DeviceTest, SaysHowManyPacketsItsRingHoldsAndHowLongI40eHidesThem) {
+  ASSERT_TRUE(start({.driver = "net_i40e"}).ok());
+  EXPECT_EQ(port_->capabilities().card_ring_packets, 1'024u);
+  EXPECT_EQ(port_->capabilities().card_hold, microseconds(32));
+}
+
 TEST_F(DeviceTest, GveIsNotAskedForWhatItOnlyReports) {
   ASSERT_TRUE(
       start({.mtu = 8'896, .transmit_offloads = RTE_ETH_TX_OFFLOAD_UDP_CKSUM, .driver = "net_gve"},

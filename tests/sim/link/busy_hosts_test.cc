@@ -61,6 +61,53 @@ TEST(BusyHosts, TheWindowCostsNoRateOnAnEmptyPath) {
   }
 }
 
+// The least rate of links whose cards hold frames, divided by their rate with cards that do not.
+double share_with_holding_cards(SharedWireOptions options, bool is_known) {
+  constexpr std::array<std::uint32_t, 1> kSizes{1'024};
+  const auto rate = [&] {
+    SharedWire wire(options);
+    wire.stream_all(kSizes, milliseconds(1));
+    wire.run(milliseconds(10));
+    (void)wire.measure_rate(milliseconds(5));
+    EXPECT_LT(wire.longest_queue().count, microseconds(200).count) << "a real queue still shows";
+    return wire.busy();
+  };
+  const double prompt = rate();
+  double least = prompt;
+  for (const HostCard card : {HostCard{.group = 4}, HostCard{.group = 4, .is_periodic = true},
+                              HostCard{.group = 1'000}}) {
+    for (const int ends : {1, 2, 3}) {
+      options.sender_card = options.receiver_card = card;
+      options.sender_card.hold = microseconds((ends & 1) != 0 ? 32 : 0);
+      options.receiver_card.hold = microseconds((ends & 2) != 0 ? 32 : 0);
+      options.sender_card.is_known = options.receiver_card.is_known = is_known;
+      least = std::min(least, rate());
+    }
+  }
+  return least / prompt;
+}
+
+TEST(BusyHosts, ACardThatHoldsFramesFor32MicrosecondsIsNoQueue) {
+  double least_if_unknown = 1;
+  for (const std::size_t links : {1U, 4U}) {
+    for (const std::int64_t latency_us : {2, 10, 50}) {
+      for (const std::uint32_t frame_bytes : {1'472U, 8'972U}) {
+        const HostCpu cpu{Nanos{frame_bytes == 1'472 ? 400 : 5'600}};
+        const SharedWireOptions options{.links = links,
+                                        .link = {.frame_bytes_max = frame_bytes},
+                                        .latency = microseconds(latency_us),
+                                        .sender_cpu = cpu,
+                                        .receiver_cpu = cpu};
+        EXPECT_GT(share_with_holding_cards(options, true), 0.9)
+            << links << " links, " << latency_us << " us, " << frame_bytes << " bytes";
+        if (links == 1 && latency_us == 2)
+          least_if_unknown = std::min(least_if_unknown, share_with_holding_cards(options, false));
+      }
+    }
+  }
+  EXPECT_LT(least_if_unknown, 0.5) << "without LinkConfig::card_hold";
+}
+
 TEST(BusyHosts, StillShareABottleneckAndKeepItsQueueShort) {
   constexpr std::array<std::uint32_t, 1> kSizes{1'024};
   for (const std::size_t links : {2U, 4U, 16U}) {

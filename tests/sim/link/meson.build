@@ -5,7 +5,7 @@ link_sim = executable('link_sim', 'link_sim.cc', 'link_world.cc', 'scenario.cc',
 link_tests = {}
 link_sources = []
 foreach name : ['bottleneck', 'bulk_queue', 'busy_hosts', 'goodput', 'path_rate', 'path_size',
-                'paths']
+                'paths', 'shared_ring']
   link_tests += {'link_' + name: files(name + '_test.cc')}
   link_sources += name + '_test.cc'
 endforeach

@@ -1,10 +1,11 @@
-// Links from as many senders to as many receivers, whose frames all pass one wire and its queue.
-// Each sender has a port of its own, as fast as it likes. Acknowledgements return by themselves,
-// unless narrow_return() is called. Virtual time; everything follows from the seed.
+// Links from as many senders to as many receivers, or to one, whose frames all pass one wire and
+// its queue. Each sender has a port of its own, as fast as it likes. Acknowledgements return by
+// themselves, unless narrow_return() is called. Virtual time; everything follows from the seed.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <span>
@@ -30,6 +31,10 @@ struct SharedWireOptions {
   PathFaults faults;                 // of frames that have left their sender's port
   HostCpu sender_cpu, receiver_cpu;  // both take time, or neither
   bool is_duplex = false;            // receivers send as well, on their own way back
+  // For hosts that take time.
+  HostCard sender_card, receiver_card;
+  bool has_one_receiver = false;
+  bool shares_rings = true;  // see RingShares
 };
 
 class SharedWire {
@@ -41,7 +46,12 @@ class SharedWire {
         wire_(prng_.fork(), options.latency / 2, options.bits_per_second) {
     wire_.faults = options.faults;
     for (std::size_t i = 0; i < options.links; ++i) {
-      lanes_.push_back(std::make_unique<Lane>(options, prng_, now_));
+      Host& sending = add_host(options.sender_cpu, options.sender_card, 1);
+      Host& receiving = options.has_one_receiver && i > 0
+                            ? lanes_[0]->receiving
+                            : add_host(options.receiver_cpu, options.receiver_card,
+                                       options.has_one_receiver ? options.links : 1);
+      lanes_.push_back(std::make_unique<Lane>(options, sending, receiving, i, prng_, now_));
       lanes_.back()->sender.has_busy_port = options.has_busy_ports;
       lanes_.back()->receiver.has_busy_port = options.has_busy_ports;
       lanes_.back()->receiver.stalled = options.stalled;
@@ -150,6 +160,8 @@ class SharedWire {
     std::ranges::sort(times);
     return Nanos{times[times.size() * percent / 100]};
   }
+  // Of all frames that have come to link 0's receiver, those that found its ring full.
+  double dropped_share() const { return lanes_[0]->receiving.cpu.dropped_share(); }
   const Link& sender(std::size_t link) const { return lanes_[link]->sender.link; }
   const LinkStatistics& sent(std::size_t link) const { return sender(link).statistics(); }
   const LinkStatistics& received(std::size_t link) const {
@@ -159,14 +171,22 @@ class SharedWire {
  private:
   static constexpr std::uint64_t kNoLimit = ~std::uint64_t{0};
 
+  struct Host {
+    BusyHost cpu;
+    RingShares ring;
+  };
   struct Lane {
-    Lane(const SharedWireOptions& options, Prng& prng, Nanos now)
+    Lane(const SharedWireOptions& options, Host& from, Host& to, std::size_t index, Prng& prng,
+         Nanos now)
         : port(prng.fork(), options.latency / 2, options.port_bits_per_second),
           back(prng.fork(), options.latency, options.port_bits_per_second),
-          sender(config_of(options, 1, 2), prng.next(), now),
-          receiver(config_of(options, 2, 1), prng.next(), now),
-          sending_host(options.sender_cpu),
-          receiving_host(options.receiver_cpu) {}
+          sender(config_of(options, 1, 2, options.sender_card), prng.next(), now, &from.ring),
+          receiver(config_of(options, 2, 1, options.receiver_card), prng.next(), now, &to.ring),
+          sending(from),
+          receiving(to) {
+      from.cpu.add_link(index, sender, port);
+      to.cpu.add_link(index, receiver, back);
+    }
 
     SimulatedPath port, back;  // to the wire, and of the receiver
     std::vector<std::byte> payload;
@@ -174,14 +194,23 @@ class SharedWire {
     Nanos next;  // when either end has something to do
     std::uint64_t flight_most = 0, unresolved_most = 0;
     StreamEnd sender, receiver;
-    BusyHost sending_host, receiving_host;
+    Host &sending, &receiving;
   };
 
+  Host& add_host(const HostCpu& cpu, const HostCard& card, std::size_t peers) {
+    const auto ring =
+        static_cast<std::uint32_t>(options_.shares_rings && charges_cpu() ? card.ring_frames : 0);
+    Host& host = hosts_.emplace_back(BusyHost(cpu, card), RingShares(ring));
+    host.ring.set_peers(peers);
+    return host;
+  }
+
   static LinkConfig config_of(const SharedWireOptions& options, std::uint16_t self,
-                              std::uint16_t peer) {
+                              std::uint16_t peer, const HostCard& card) {
     LinkConfig config = options.link;
     config.self = NodeId{self};
     config.peer = NodeId{peer};
+    if (card.is_known) config.card_hold = card.hold;
     return config;
   }
 
@@ -248,24 +277,24 @@ class SharedWire {
 
   bool charges_cpu() const { return options_.sender_cpu.frame_time > Nanos{}; }
 
-  void serve_hosts(Lane& lane, std::size_t which) {
+  void serve_hosts(Lane& lane) {
     if (options_.is_duplex && now_ >= lane.stream_time) {
       OutboundMessage message = message_of(lane.payload, Priority{1});
       message.to = NodeId{1};
       while (lane.receiver.link.offer(message) == SendResult::kAccepted) continue;
     }
     const auto run_host = [&](BusyHost& host, StreamEnd& end, SimulatedPath& path) {
-      host.run_pass(end, path, wire_, which, now_);
-      const Nanos wanted = host.has_frames() ? now_ : next_time(end, path);
+      host.run_pass(wire_, now_);
+      const Nanos wanted = std::min(host.frame_time(), next_time(end, path));
       return std::min(path.next_arrival(), std::max(wanted, host.free_time()));
     };
-    lane.next = run_host(lane.sending_host, lane.sender, lane.port);
-    lane.next = std::min(lane.next, run_host(lane.receiving_host, lane.receiver, lane.back));
+    lane.next = run_host(lane.sending.cpu, lane.sender, lane.port);
+    lane.next = std::min(lane.next, run_host(lane.receiving.cpu, lane.receiver, lane.back));
     if (now_ < lane.stream_time) lane.next = std::min(lane.next, lane.stream_time);
   }
 
   void arrive(BusyHost& host, StreamEnd& end, std::unique_ptr<Buffer> frame) {
-    if (charges_cpu()) return host.on_arrival(std::move(frame));
+    if (charges_cpu()) return host.on_arrival(std::move(frame), wire_, now_);
     end.receive(std::move(frame), now_, wire_);
   }
 
@@ -274,7 +303,7 @@ class SharedWire {
     Lane& lane = *lanes_[which];
     const bool may_offer = lane.sender.may_offer || options_.heeds_limits;
     if (now_ >= lane.stream_time && may_offer) offer(lane);
-    if (charges_cpu()) return serve_hosts(lane, which);
+    if (charges_cpu()) return serve_hosts(lane);
     pump(lane.sender, lane.port, which);
     const std::uint64_t flight = lane.sender.link.statistics().payload_bytes_sent -
                                  lane.receiver.link.statistics().payload_bytes_received;
@@ -294,7 +323,11 @@ class SharedWire {
     Nanos next = std::min({limit, urgent_time_, wire_.next_arrival()});
     for (std::size_t i = 0; i < lanes_.size(); ++i) {
       if (lanes_[i]->next <= now_) serve(i);
-      next = std::min(next, lanes_[i]->next);
+    }
+    for (auto& lane : lanes_) {
+      // One pass of a receiver serves all its links.
+      if (options_.has_one_receiver) lane->next = std::min(lane->next, lane->back.next_arrival());
+      next = std::min(next, lane->next);
     }
     if (tcp_) next = std::min(next, tcp_->next_time());
     if (return_wire_) next = std::min(next, return_wire_->next_arrival());
@@ -310,21 +343,21 @@ class SharedWire {
         if (return_wire_) {
           enter(*return_wire_, return_queue_max_, lane->back.arrive());
         } else {
-          arrive(lane->sending_host, lane->sender, lane->back.arrive());
+          arrive(lane->sending.cpu, lane->sender, lane->back.arrive());
         }
       }
     }
     while (return_wire_ && return_wire_->next_arrival() <= now_) {
       auto buffer = return_wire_->arrive();
       Lane& lane = *lanes_[buffer->owner];
-      arrive(lane.sending_host, lane.sender, std::move(buffer));
+      arrive(lane.sending.cpu, lane.sender, std::move(buffer));
       lane.next = now_;
     }
     while (wire_.next_arrival() <= now_) {
       auto buffer = wire_.arrive();
       wire_bits_ += (buffer->size + SimulatedPath::kHeaderBytes) * 8;
       Lane& lane = *lanes_[buffer->owner];
-      arrive(lane.receiving_host, lane.receiver, std::move(buffer));
+      arrive(lane.receiving.cpu, lane.receiver, std::move(buffer));
       lane.next = now_;
     }
   }
@@ -333,6 +366,7 @@ class SharedWire {
   Prng prng_;
   Nanos now_ = seconds(1);
   SimulatedPath wire_;  // has all buffers
+  std::deque<Host> hosts_;
   std::vector<std::unique_ptr<Lane>> lanes_;
   std::optional<SimulatedPath> return_wire_;
   Nanos return_queue_max_ = kNever;

@@ -22,8 +22,8 @@ inline constexpr Kernels kIdleKernels{
 
 class StreamEnd final : public LinkSink {
  public:
-  StreamEnd(const LinkConfig& config, std::uint64_t seed, Nanos now)
-      : heard(now), link(config, *this, Prng{seed}, now) {}
+  StreamEnd(const LinkConfig& config, std::uint64_t seed, Nanos now, RingShares* ring = nullptr)
+      : heard(now), ring_(ring), link(config, *this, Prng{seed}, now) {}
 
   DeliverResult on_message(const InboundMessage& message) override {
     if ((stalled >> message.priority.value & 1) != 0) return DeliverResult::kBusy;
@@ -37,6 +37,7 @@ class StreamEnd final : public LinkSink {
   }
   void on_link_state(NodeId, LinkState) override { may_offer = true; }
   const Kernels& kernels() const override { return kIdleKernels; }
+  RingShares* ring_shares() override { return ring_; }
 
   // A frame off the wire. Buffers that are no longer needed go back to `pool`.
   void receive(std::unique_ptr<Buffer> frame, Nanos now, SimulatedPath& pool,
@@ -65,6 +66,7 @@ class StreamEnd final : public LinkSink {
   Nanos heard;                              // the latest frame
 
  private:
+  RingShares* const ring_;
   std::vector<std::unique_ptr<Buffer>> released_;
 
  public:
