@@ -1,10 +1,10 @@
 // Consensus's messages to one peer that wait for its link, in order: entries, snapshots and all
 // others that are not urgent.
 //
-// A link sends strictly by priority, and in order within each. A follower's backlog at priority 0
-// would therefore delay urgent messages by seconds, and stop those of programs. So the link gets
-// only about a congestion window ahead. And while the backlog lasts, it pauses for programs'
-// messages, which get up to a quarter of the time.
+// A link sends by priority, and in order within each. Only programs' urgent priorities take turns
+// with priority 0. A follower's backlog at priority 0 would therefore delay heartbeats by seconds,
+// and stop programs' other messages. So the link gets only about a congestion window ahead. And
+// while the backlog lasts, it pauses for those messages, which get up to a quarter of the time.
 //
 // The queue needs no timer: it waits only while the link has something to send. Pure; the io
 // lcore's.
@@ -53,7 +53,7 @@ class BulkQueue {
     const bool is_busy = link.has_unsent(kConsensusPriority);
     const bool has_backlog = has_waited_ || (is_busy && now - looked_at_ < kTurn);
     looked_at_ = now;
-    if (ahead_max == 0 || !has_backlog || !link.has_ready_behind(kConsensusPriority) ||
+    if (ahead_max == 0 || !has_backlog || !link.has_ready_behind(Priority{kUrgentPriorityMax}) ||
         now >= pause_ends_at_) {
       turn_began_at_ = pause_ends_at_ = kNever;
     } else if (turn_began_at_ == kNever) {

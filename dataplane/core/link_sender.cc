@@ -45,6 +45,7 @@ void LinkSender::end(bool is_told_all) {
     stream.reset();
   }
   lost_ = fresh_ = held_back_ = {};
+  is_urgent_turn_ = false;
   retry_time_ = repair_time_ = kNever;
 }
 

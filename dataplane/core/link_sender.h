@@ -16,6 +16,9 @@
 
 namespace ringroad {
 
+// Priorities from 1 to this one share the path evenly with a backlog of priority 0.
+inline constexpr std::uint8_t kUrgentPriorityMax = 3;
+
 class LinkSender {
  public:
   LinkSender(const LinkConfig& config, LinkSink& sink, LinkStatistics& statistics, LinkPath& path,
@@ -104,6 +107,7 @@ class LinkSender {
   void note_progress(std::uint8_t priority);
 
   // link_sender_frames.cc
+  PrioritySet take_turn();
   bool put_new(std::uint8_t priority, FrameDraft& draft, SentPacket& packet);
   std::uint32_t put_messages(const MessageQueue& messages, const MessageTraits& message,
                              std::uint64_t first, std::uint64_t end, std::uint64_t credit,
@@ -127,11 +131,12 @@ class LinkSender {
   bool may_begin(const SendStream& stream) const;
   bool may_repeat(SendStream& stream) const;
 
-  PrioritySet lost_;          // have something to send again
-  PrioritySet fresh_;         // have something new, within their grants
-  PrioritySet held_back_;     // wait for their retry_time
-  PrioritySet changed_;       // have had controls since the sets above were computed
-  bool is_cautious_ = false;  // see may_begin()
+  PrioritySet lost_;             // have something to send again
+  PrioritySet fresh_;            // have something new, within their grants
+  PrioritySet held_back_;        // wait for their retry_time
+  PrioritySet changed_;          // have had controls since the sets above were computed
+  bool is_cautious_ = false;     // see may_begin()
+  bool is_urgent_turn_ = false;  // priority 0 had the latest frame, and has more
   std::uint16_t frame_messages_max_ = kBatchMessagesMax;
   std::uint32_t message_bytes_max_ = 0;
   std::uint32_t peer_reserve_ = 0;  // frames that the peer reserves for a priority's next message

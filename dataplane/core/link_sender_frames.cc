@@ -1,12 +1,14 @@
 // Fills frames. Records are written as messages are chosen, and each payload is noted in the draft.
 // The seal copies them all, each once from its owner's memory, where it may lie in pieces.
 // Remembers a frame's messages as runs of sequences, so the cost is per frame, not per message.
-// Strictly by priority. Within a priority, lost messages go before new ones.
+// The most urgent priority goes first, but see take_turn(). Within a priority, lost messages go
+// before new ones.
 //
 // Neighbours that are alike share a record. A message that does not fit continues in the next
 // frame: see put_new(). A fragment sent again has the same bounds, or goes in parts, where frames
 // have become shorter.
 #include <algorithm>
+#include <utility>
 
 #include "dataplane/core/frame_sizes.h"
 #include "dataplane/core/link_sender.h"
@@ -108,8 +110,18 @@ void add_run(SentPacket& packet, std::uint8_t priority, std::uint64_t first, std
 
 }  // namespace
 
+// The priorities for the next frame. A backlog of priority 0 leaves every second one to the urgent
+// priorities of programs, also in its room beyond the window. A heartbeat alone leaves none.
+[[gnu::always_inline]] inline PrioritySet LinkSender::take_turn() {
+  const PrioritySet all = sendable();
+  if (!all.has(0) || !std::exchange(is_urgent_turn_, false)) return all;
+  const PrioritySet urgent =
+      (ready() & PrioritySet::behind(0)) - PrioritySet::behind(kUrgentPriorityMax);
+  return urgent.any() ? urgent : all;
+}
+
 [[gnu::hot]] void LinkSender::put_data(FrameDraft& draft, SentPacket& packet, Nanos now) {
-  for (PrioritySet left = sendable(); left.any(); left.remove_first()) {
+  for (PrioritySet left = take_turn(); left.any(); left.remove_first()) {
     const std::uint8_t p = left.first();
     SendStream& stream = streams_[p];
     const bool has_lost = stream.has_lost();
@@ -120,6 +132,7 @@ void add_run(SentPacket& packet, std::uint8_t priority, std::uint64_t first, std
     if (has_lost || is_cautious_ || !stream.can_send_new()) refresh(p);
     if (packet.message_count != runs_before) {
       stream.last_packet = path_.packets().next_number();
+      if (p == 0) is_urgent_turn_ = ready().has(0);
       if (stream.is_held_back) [[unlikely]]
         hold_back(p, now);  // One frame was its share for now.
     }

@@ -15,7 +15,6 @@ namespace {
 class Backlog {
  public:
   static constexpr std::uint32_t kAppendBytes = 64 * 1024, kShortBytes = 100;
-  static constexpr Priority kOfProgram{4};
 
   Backlog(Nanos round_trip, std::uint64_t bits_per_second)
       : out_(Prng{1}, round_trip / 2, bits_per_second),
@@ -46,8 +45,11 @@ class Backlog {
     return {static_cast<double>(appended),
             static_cast<double>(follower_.received_bytes - before - appended)};
   }
+  // How long a frame that leaves now waits on the path.
+  Nanos queue() const { return out_.queue(now_); }
 
   bool has_backlog = false, program_floods = false;
+  Priority flood_priority{4};
 
  private:
   static LinkConfig config_of(std::uint16_t self, std::uint16_t peer) {
@@ -81,7 +83,8 @@ class Backlog {
       EXPECT_EQ(append, &appends_[(pushed_ - queued_--) % appends_.size()]);
       EXPECT_EQ(offer(Priority{0}, kAppendBytes), SendResult::kAccepted);
     }
-    if (program_floods && link.unresolved(kOfProgram) < 256) (void)offer(kOfProgram, 16 * 1024);
+    if (program_floods && link.unresolved(flood_priority) < 256)
+      (void)offer(flood_priority, 16 * 1024);
     exchange(leader_, out_, follower_);
     exchange(follower_, back_, leader_);
   }
@@ -117,6 +120,28 @@ TEST(BulkQueue, ShortMessagesOfAnyPriorityPassABacklog) {
       EXPECT_LT(backlog.delay_of(Priority{priority}, limit).count, limit.count) << +priority;
       backlog.run(milliseconds(110));
     }
+  });
+}
+
+// They wait for the frames that have left, as a heartbeat would, but for no turn of the backlog.
+TEST(BulkQueue, UrgentMessagesOfProgramsWaitOnlyForThePath) {
+  Backlog backlog(milliseconds(1), 1'000'000'000);
+  for (std::uint8_t priority = 1; priority <= kUrgentPriorityMax; ++priority) {
+    for (int i = 0; i < 20; ++i) {
+      const Nanos limit = backlog.queue() + milliseconds(3);
+      EXPECT_LT(backlog.delay_of(Priority{priority}, seconds(1)).count, limit.count) << +priority;
+      backlog.run(milliseconds(7));
+    }
+  }
+}
+
+TEST(BulkQueue, ABacklogKeepsHalfThePathBesideAnUrgentFlood) {
+  on_each_path([](Backlog& backlog, std::int64_t bytes_per_second) {
+    backlog.program_floods = true;
+    backlog.flood_priority = Priority{1};
+    const auto [appended, of_program] = backlog.measure(seconds(4));
+    EXPECT_GT((appended + of_program) / static_cast<double>(bytes_per_second * 4), 0.8);
+    EXPECT_NEAR(appended / (appended + of_program), 0.5, 0.1);
   });
 }
 
