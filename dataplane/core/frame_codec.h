@@ -34,14 +34,6 @@ struct MessageRecord {
   std::uint32_t length = 0;
 };
 
-inline constexpr unsigned kMarkBits = 4;
-constexpr std::uint16_t flags_of(std::uint8_t marks, std::uint16_t sender) {
-  return static_cast<std::uint16_t>(marks | sender << kMarkBits);
-}
-constexpr std::uint16_t sender_of(std::uint16_t flags) {
-  return static_cast<std::uint16_t>(flags >> kMarkBits);
-}
-
 struct RunRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kRun);
   std::uint8_t priority = 0;
@@ -66,7 +58,6 @@ struct OutcomeRecord {
   std::uint32_t count = 0;
   std::uint32_t zero = 0;
 };
-inline constexpr std::uint32_t kProgramIndexMax = 1'023;
 
 struct AckRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kAck);
