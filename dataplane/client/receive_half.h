@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cstdint>
 
@@ -36,7 +37,10 @@ class ReceiveHalf {
       tail_seen_ = control_.dataplane.receive_tail.load(std::memory_order_acquire);
     }
     const std::uint32_t taken = std::min(count, tail_seen_ - head_);
-    read(ring_, head_, arena_, 0, {messages, taken});
+    const std::uint32_t at = head_ % host::kReceiveSlots;
+    const std::uint32_t before_end = std::min(taken, host::kReceiveSlots - at);
+    read(ring_ + at, arena_, 0, {messages, before_end});
+    if (before_end < taken) read(ring_, arena_, 0, {messages + before_end, taken - before_end});
     head_ += taken;
     if (taken != 0) control_.reader.received.store(head_, std::memory_order_relaxed);
     return taken;
@@ -53,8 +57,10 @@ class ReceiveHalf {
       }
       lanes_.publish_returns();
     } else {
+      std::uint32_t* const returns = returns_;
+#pragma GCC unroll 4
       for (std::uint32_t i = 0; i < count; ++i) {
-        returns_[(tail + i) % host::kReceiveSlots] = messages[i].handle;
+        returns[(tail + i) % host::kReceiveSlots] = messages[i].handle;
       }
       control_.application.return_tail.store(return_tail_, std::memory_order_release);
     }
@@ -88,24 +94,27 @@ class ReceiveHalf {
     while (taken < count) {
       const auto [lane, run] = lanes_.peek(count - taken);
       if (run.empty()) break;
-      read(run.data(), 0, lanes_.area().arena(lane), lane, {messages + taken, run.size()});
+      read(run.data(), lanes_.area().arena(lane), lane, {messages + taken, run.size()});
       lanes_.pop(lane, run.size());
       taken += static_cast<std::uint32_t>(run.size());
     }
     return taken;
   }
 
-  void read(const host::ReceiveDescriptor* ring, std::uint32_t head, const std::byte* arena,
-            std::uint32_t lane, std::span<dist_net_message_t> messages) {
+  void read(const host::ReceiveDescriptor* next, const std::byte* arena, std::uint32_t lane,
+            std::span<dist_net_message_t> messages) {
     std::uint64_t bytes = 0;
     for (dist_net_message_t& message : messages) {
-      const host::ReceiveDescriptor descriptor = ring[head++ % host::kReceiveSlots];
-      message = {.payload = arena + descriptor.offset,
-                 .size = descriptor.length,
-                 .from = descriptor.from(),
-                 .type = descriptor.type,
-                 .priority = descriptor.priority(),
-                 .handle = descriptor.handle() | lane << kLaneShift};
+      const host::ReceiveDescriptor descriptor = *next++;
+      // Two words, so that the compiler does not gather the four fields in a vector.
+      const std::uint64_t origin = descriptor.from() | std::uint64_t{descriptor.type} << 32;
+      const std::uint64_t rest =
+          descriptor.priority() | std::uint64_t{descriptor.handle() | lane << kLaneShift} << 32;
+      message.payload = arena + descriptor.offset;
+      message.size = descriptor.length;
+      static_assert(offsetof(dist_net_message_t, from) == 16 && sizeof message == 32);
+      host::write_words(reinterpret_cast<std::array<std::uint32_t, 4>*>(&message.from), origin,
+                        rest);
       __builtin_prefetch(message.payload);
       bytes += descriptor.length;
     }

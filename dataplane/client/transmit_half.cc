@@ -76,18 +76,43 @@ std::uint32_t TransmitHalf::send(dist_net_outgoing_t* messages, std::uint32_t co
   return sent;
 }
 
+// How many messages like `first`, which was admitted, a batch may have.
+std::uint32_t TransmitHalf::batch_room(const dist_net_outgoing_t& first, host::Quota room) const {
+  if (first.flags != 0 || first.node == attachment_.offer().node_id ||
+      is_type_of_agents(first.type) || first.size > host::kBatchLengthMax || wants_stamps()) {
+    return 0;
+  }
+  return std::min({host::kBatchMax, kTransmitUnits - units_, room.messages});
+}
+
+// `length` is that of its descriptor. Returns the index of its record.
+std::uint16_t TransmitHalf::describe_batch(const dist_net_outgoing_t& first, Record record,
+                                           std::uint32_t count, std::uint32_t length) {
+  std::uint16_t index = 0;
+  take_records({&index, 1});
+  records_[index] = record;
+  asked_[index].token = count;
+  const unsigned row = (record.held.flags & kRow) != 0 ? host::kTransmitRow : 0;
+  ring_[tail_++ % host::kTransmitRing] = {
+      .offset = record.offset,
+      .length = length,
+      .type = first.type,
+      .token = index,
+      .to = static_cast<std::uint8_t>(host::kToBatch + first.node),
+      .options = static_cast<std::uint8_t>(first.priority | row)};
+  units_ += count;
+  charge(record.held.to, first.priority, {count, record.length});
+  statistics_.messages_sent += count;
+  return index;
+}
+
 // Sends the small messages at the front that go to one peer, in one block and with one descriptor.
 // The first one was admitted. Returns how many; 0: they are too few, or need outcomes of their own.
 std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint32_t count,
                                        host::Quota room) {
+  if (arena_bytes_ < kBatchArenaBytesMin) return 0;
   const Kind kind{messages[0]};
-  if (kind.flags != 0 || kind.node == attachment_.offer().node_id || is_type_of_agents(kind.type) ||
-      arena_bytes_ < kBatchArenaBytesMin || wants_stamps()) {
-    return 0;
-  }
-  const auto node = static_cast<std::uint16_t>(kind.node);
-  const std::uint32_t limit =
-      std::min({count, host::kBatchMax, kTransmitUnits - units_, room.messages});
+  const std::uint32_t limit = std::min(count, batch_room(messages[0], room));
   const std::uint32_t length_max = std::min(host::kBatchLengthMax, message_bytes_max_);
   std::uint32_t batch = 0, bytes = host::kBatchMax, charged = 0;
   for (; batch < limit; ++batch) {
@@ -111,23 +136,10 @@ std::uint32_t TransmitHalf::send_batch(dist_net_outgoing_t* messages, std::uint3
     copy_bytes(to, static_cast<const std::byte*>(messages[i].payload), length);
     to += length;
   }
-  std::uint16_t index = 0;
-  take_records({&index, 1});
-  records_[index] = {
-      .offset = offset,
-      .length = charged,
-      .held = Record::Held::of(BlockAllocator::order_of(bytes), kind.priority, node, kBatch)};
-  asked_[index].token = batch;
-  ring_[tail_++ % host::kTransmitRing] = {.offset = offset,
-                                          .length = batch,
-                                          .type = kind.type,
-                                          .token = index,
-                                          .to = static_cast<std::uint8_t>(host::kToBatch + node),
-                                          .options = static_cast<std::uint8_t>(kind.priority)};
-  units_ += batch;
+  const auto held =
+      Record::Held::of(BlockAllocator::order_of(bytes), kind.priority, kind.node, kBatch);
+  describe_batch(messages[0], {offset, charged, held}, batch, batch);
   block_bytes_ += BlockAllocator::block_bytes(bytes);
-  charge(node, kind.priority, {batch, charged});
-  statistics_.messages_sent += batch;
   statistics_.bytes_sent += bytes - host::kBatchMax;
   return batch;
 }
@@ -345,13 +357,45 @@ std::uint32_t TransmitHalf::commit_burst(std::span<dist_net_claim_t> claims,
     if (common.node < DIST_NET_BROADCAST && done + 1 < claims.size()) {
       Route route;
       if (admit(common, route) != DIST_NET_SUCCESS) break;
-      run = commit_run(claims.subspan(done), common, route.room);
+      run = commit_row(claims.subspan(done), common, route.room);
+      if (run == 0) run = commit_run(claims.subspan(done), common, route.room);
     }
     if (run == 0 && commit(claims[done], common) != DIST_NET_SUCCESS) break;
     done += std::max(run, 1U);
     common.token += std::max(run, 1U);
   }
   return done;
+}
+
+// Commits the small claims at the front as a batch, if they have one size and lie side by side, as
+// those of a burst mostly do. The first one was admitted. Returns how many; 0: they are too few.
+std::uint32_t TransmitHalf::commit_row(std::span<dist_net_claim_t> claims,
+                                       const dist_net_outgoing_t& first, host::Quota room) {
+  const auto length = static_cast<std::uint32_t>(first.size);
+  const std::uint32_t block = block_bytes_of(length), offset = claims.front().reserved[0];
+  const std::size_t limit =
+      std::min<std::size_t>({claims.size(), batch_room(first, room), room.bytes / block});
+  const std::byte* data = arena_ + offset;
+  auto reserved = std::bit_cast<std::uint64_t>(std::array{offset, block});
+  std::uint32_t count = 0;
+  for (const dist_net_claim_t& claim : claims.first(limit)) {
+    if (claim.data != data || claim.size != length ||
+        std::bit_cast<std::uint64_t>(claim.reserved) != reserved) {
+      break;
+    }
+    data += block;
+    reserved += block;
+    ++count;
+  }
+  if (count < kBatchMin) return 0;
+  const auto held =
+      Record::Held::of(BlockAllocator::order_of(block), first.priority, first.node, kBatch | kRow);
+  asked_[describe_batch(first, {offset, count * block, held}, count, count | length << 8)].peers =
+      count;
+  block_bytes_ += count * block;
+  statistics_.bytes_sent += std::uint64_t{count} * length;
+  std::ranges::fill(claims.first(count), dist_net_claim_t{});
+  return count;
 }
 
 // Commits the valid claims at the front that have the block size of the first, which was admitted.

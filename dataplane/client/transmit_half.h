@@ -115,11 +115,18 @@ class TransmitHalf {
 
   // The record is of a batch. Its length is the quota that its messages still take, in bytes.
   static constexpr std::uint8_t kBatch = 0x20;
+  // With kBatch: it has several blocks in a row, as many as `asked_`'s peers says.
+  static constexpr std::uint8_t kRow = 0x40;
   static constexpr std::uint32_t kBatchMin = 8, kBatchBytesMax = 4'096;
   // A batch's block may be twice as large as the quota that it takes. A small arena could fill up.
   static constexpr std::uint32_t kBatchArenaBytesMin = 4 * 1024 * 1024;
 
   std::uint32_t send_batch(dist_net_outgoing_t* messages, std::uint32_t count, host::Quota room);
+  std::uint32_t commit_row(std::span<dist_net_claim_t> claims, const dist_net_outgoing_t& first,
+                           host::Quota room);
+  std::uint32_t batch_room(const dist_net_outgoing_t& first, host::Quota room) const;
+  std::uint16_t describe_batch(const dist_net_outgoing_t& first, Record record, std::uint32_t count,
+                               std::uint32_t length);
   void end_in_batch(const host::Completion& completion, std::uint32_t index);
   dist_net_error_t send_alone(dist_net_outgoing_t& message, const Route& route);
   std::uint32_t send_run(dist_net_outgoing_t* messages, std::uint32_t count, host::Quota room);

@@ -195,8 +195,18 @@ void TransmitHalf::end_in_batch(const host::Completion& completion, std::uint32_
 }
 
 void TransmitHalf::give_back(Record& record, std::uint32_t index) {
-  blocks_.release(record.offset, record.held.block_bytes());
-  block_bytes_ -= record.held.block_bytes();
+  const std::uint32_t block = record.held.block_bytes();
+  const auto count =
+      static_cast<std::uint32_t>((record.held.flags & kRow) != 0 ? asked_[index].peers : 1);
+  if (count == 1) {
+    blocks_.release(record.offset, block);
+  } else {
+    std::array<std::uint32_t, host::kBatchMax> offsets;
+    for (std::uint32_t i = 0; i < offsets.size(); ++i) offsets[i] = record.offset + i * block;
+    blocks_.release_burst(std::span{offsets}.first(count),
+                          static_cast<host::BlockAllocator::Order>(record.held.order));
+  }
+  block_bytes_ -= count * block;
   record.held.in_use = false;
   free_records_[free_tail_++ % kTransmitUnits] = static_cast<std::uint16_t>(index);
 }

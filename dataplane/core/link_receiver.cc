@@ -159,6 +159,7 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
       for (const auto* const last = to + taken; to != last; payload += length)
         *to++ = {payload, length};
       run.bytes += taken * length;
+      run.longest = std::max(run.longest, record.length);
       run.count += taken;
     }
     record.sequence += taken;
@@ -197,6 +198,7 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
     run.payloads.items[run.count++] = run.pieces.items[0];
     run.rests.items[run.rest_count++] = run.pieces.items[1];
     run.bytes += message.length;
+    run.longest = std::max(run.longest, message.length);
     return;
   }
   deliver_gathered(run);
@@ -230,6 +232,7 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
   if (run.rest_count != 0) run.pad_rests();
   const std::size_t count = std::exchange(run.count, 0), rests = std::exchange(run.rest_count, 0);
   const std::uint64_t bytes = std::exchange(run.bytes, 0);
+  const std::uint32_t longest = std::exchange(run.longest, 0);
   const ReceiveStream& stream = streams_[run.priority];
   const std::uint64_t first = stream.expected;
   for (std::size_t at = 0; at < count;) {
@@ -237,7 +240,8 @@ FrameDisposition LinkReceiver::settle(IncomingFrame& in) {
     if (count - at > 1 && stream.expected == first + at && !stream.has_slots()) {
       done = deliver_burst({config_.peer, MessageType{run.type}, Priority{run.priority},
                             std::span(run.payloads.items).first(count).subspan(at),
-                            std::span(run.rests.items).first(rests).subspan(std::min(at, rests))},
+                            std::span(run.rests.items).first(rests).subspan(std::min(at, rests)),
+                            bytes == count * longest ? longest : 0},
                            at == 0 ? bytes : 0);
     }
     at += done;

@@ -120,13 +120,16 @@ struct InboundBurst {
   std::span<const std::span<const std::byte>> payloads;
   // Empty, or one for each payload: the rest of a message that continued in the next frame.
   std::span<const std::span<const std::byte>> rests;
+  std::uint32_t same_length = 0;  // of each message; 0: they may differ
 
   std::uint32_t length(std::size_t index) const {
     return static_cast<std::uint32_t>(payloads[index].size() +
                                       (rests.empty() ? 0 : rests[index].size()));
   }
   InboundBurst first(std::size_t count) const {
-    return {from, type, priority, payloads.first(count), rests.first(rests.empty() ? 0 : count)};
+    return {
+        from,       type, priority, payloads.first(count), rests.first(rests.empty() ? 0 : count),
+        same_length};
   }
   // One of them. It points to `pieces`.
   InboundMessage message(std::size_t index,

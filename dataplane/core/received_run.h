@@ -81,6 +81,7 @@ struct ReceivedRun {
   std::uint32_t type = 0;
   std::size_t count = 0;
   std::uint64_t bytes = 0;
+  std::uint32_t longest = 0;
   Scratch<Bytes, kDeliverBurst> payloads;
   // The second fragments of the first `rest_count` messages. Short messages have none.
   std::size_t rest_count = 0;

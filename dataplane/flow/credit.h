@@ -116,13 +116,9 @@ Amount cost_within(Amount credit, std::uint32_t block_max, std::size_t count, Le
   return cost;
 }
 inline Amount cost_within(Amount credit, std::uint32_t block_max, const InboundBurst& burst) {
-  if (!burst.rests.empty()) {
-    return cost_within(credit, block_max, burst.payloads.size(),
-                       [&burst](std::size_t i) { return burst.length(i); });
-  }
-  return cost_within(credit, block_max, burst.payloads.size(), [&burst](std::size_t i) {
-    return static_cast<std::uint32_t>(burst.payloads[i].size());
-  });
+  const auto count = static_cast<std::uint32_t>(burst.payloads.size());
+  if (burst.same_length != 0) return cost_within(credit, block_max, count, burst.same_length);
+  return cost_within(credit, block_max, count, [&burst](std::size_t i) { return burst.length(i); });
 }
 inline constexpr Amount kAnyCredit{1U << 30, 1U << 30};
 

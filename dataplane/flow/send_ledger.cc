@@ -59,7 +59,11 @@ SendLedger::SendLedger(Carrier& carrier, TableMemory* memory)
     std::uint32_t alike = 1;
     if (rest.size() > 1) {
       const Likeness likeness = Likeness::of(rest.front());
-      while (alike < rest.size() && Likeness::of(rest[alike]) == likeness) ++alike;
+      const auto differs = [&](const OutboundMessage& one) {
+        return Likeness::of(one) != likeness;
+      };
+      alike = static_cast<std::uint32_t>(std::find_if(rest.begin(), rest.end(), differs) -
+                                         rest.begin());
     }
     const Amount more = cost_within(credit.left - cost, credit.block_max, alike, rest[0].length);
     cost += more;

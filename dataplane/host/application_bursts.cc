@@ -44,7 +44,7 @@ std::uint32_t Application::take_local(std::uint32_t limit, Sender& sender) {
   }
   const std::uint32_t length_max = config_.message_bytes_max;
   auto& [payloads, runs] = local_;
-  std::uint32_t count = 0, run_count = 0, next_token = ~0U;
+  std::uint32_t count = 0, run_count = 0, next_token = ~0U, differences = 0;
   std::uint64_t bytes = 0;
   for (; count < limit; ++count) {
     const DescriptorWords next{shared + count};
@@ -57,6 +57,7 @@ std::uint32_t Application::take_local(std::uint32_t limit, Sender& sender) {
     next_token = next.token() + 1U;
     payloads[count] = {transmit_arena_ + next.offset(), next.length()};
     bytes += next.length();
+    differences |= next.length() ^ first.length();
     __builtin_prefetch(payloads[count].data());
   }
   if (count == 0) return 0;
@@ -64,7 +65,8 @@ std::uint32_t Application::take_local(std::uint32_t limit, Sender& sender) {
       sender.deliver_local(config_.index, {.from = config_.self,
                                            .type = MessageType{first.type()},
                                            .priority = Priority{priority},
-                                           .payloads = std::span{payloads}.first(count)}));
+                                           .payloads = std::span{payloads}.first(count),
+                                           .same_length = differences == 0 ? first.length() : 0}));
   for (std::uint32_t i = delivered; i < count; ++i) bytes -= payloads[i].size();
   complete_delivered(std::span{runs}.first(run_count), delivered);
   add(counters_.messages_taken, delivered);

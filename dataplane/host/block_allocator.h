@@ -177,8 +177,10 @@ class BlockAllocator {
     if (!can_foresee(bytes)) return;
     const Cache& cache = caches_[order_of(bytes)];
     const std::uint32_t known = std::min(count, cache.count);
-    for (std::uint32_t i = 0; i < known; ++i) {
-      function(cache.offsets[(cache.first + i) & cache.mask]);
+    // Up to the ring's end: it is only a hint.
+    const std::span rest = std::span(cache.offsets).subspan(cache.first & cache.mask);
+    for (const std::uint32_t offset : rest.first(std::min<std::size_t>(known, rest.size()))) {
+      function(offset);
     }
   }
 
@@ -204,7 +206,7 @@ class BlockAllocator {
     }
   };
 
-  // Bursts are up to 32 offsets, which are copied inline.
+  // Bursts are up to 64 offsets, which are copied inline.
   static void copy_offsets(std::uint32_t* to, const std::uint32_t* from, std::uint32_t count) {
     copy_bytes(reinterpret_cast<std::byte*>(to), reinterpret_cast<const std::byte*>(from),
                count * sizeof *to);

@@ -64,6 +64,9 @@ constexpr bool is_batch(std::uint8_t to) { return to > kToBatch && to <= kToBatc
 inline constexpr std::uint8_t kTransmitPriority = 0x0f;
 // Reports each peer's outcome of a broadcast when it is known, before the final completion.
 inline constexpr std::uint8_t kTransmitEachOutcome = 0x10;
+// Of a batch whose messages have one length, and a block each. The blocks lie side by side from
+// `offset` on, and `length` has the count in its low byte, and that length in the next.
+inline constexpr std::uint8_t kTransmitRow = 0x20;
 inline constexpr std::uint8_t kTransmitOptionsKnown = kTransmitPriority | kTransmitEachOutcome;
 
 // Tokens `token` to `token + count - 1` ended this way.

@@ -18,6 +18,22 @@ constexpr std::uint32_t next_handle(std::uint32_t handle) {
   return (handle + kReceiveSlots) & ((1U << ReceiveDescriptor::kHandleBits) - 1);
 }
 
+// From 16 to 64 bytes, in four pieces that overlap.
+struct LineCopy {
+  explicit LineCopy(std::size_t size)
+      : last(size - 16),
+        second(std::min<std::size_t>(16, last)),
+        third(std::min<std::size_t>(32, last)) {}
+  void operator()(std::byte* to, const std::byte* from, std::size_t /*size*/) const {
+    copy_fixed<16>(to, from);
+    copy_fixed<16>(to + second, from + second);
+    copy_fixed<16>(to + third, from + third);
+    copy_fixed<16>(to + last, from + last);
+  }
+
+  std::size_t last, second, third;
+};
+
 }  // namespace
 
 ReceiveRing::ReceiveRing(std::byte* segment, const ChannelGeometry& geometry, RingReader& reader)
@@ -85,22 +101,24 @@ DeliverResult ReceiveRing::put(const InboundMessage& message) {
   if (offset == BlockAllocator::kNone) return DeliverResult::kBusy;
   message.copy_to(receive_arena_ + offset);
   const std::uint32_t block = offset | BlockAllocator::order_of(message.length);
-  describe({message.from, message.type, message.priority}, &message.length, {&block, 1});
+  describe({message.from, message.type, message.priority}, {&block, 1},
+           [&message](std::size_t) { return message.length; });
   show_if_local(message.from);
   return DeliverResult::kDelivered;
 }
 
 // Finds a block for each payload, as far as there are any: its offset, and in the bits below that
 // its order.
-std::size_t ReceiveRing::place(std::span<const std::uint32_t> lengths, bool asks_for_lines,
+template <typename LengthOf>
+std::size_t ReceiveRing::place(LengthOf length_of, bool asks_for_lines,
                                std::span<std::uint32_t> blocks) {
   std::size_t placed = 0;
-  while (placed < lengths.size()) {
+  while (placed < blocks.size()) {
     // Blocks of one size at a time.
-    const std::uint32_t length = lengths[placed];
+    const std::uint32_t length = length_of(placed);
     const auto alike = BlockAllocator::lengths_like(length);
     std::size_t end = placed + 1;
-    while (end < lengths.size() && alike.has(lengths[end])) ++end;
+    while (end < blocks.size() && alike.has(length_of(end))) ++end;
     const std::span found = blocks.subspan(
         placed, receive_blocks_.allocate_burst(length, blocks.subspan(placed, end - placed)));
     if (asks_for_lines && !BlockAllocator::can_foresee(length)) {
@@ -116,33 +134,49 @@ std::size_t ReceiveRing::place(std::span<const std::uint32_t> lengths, bool asks
   return placed;
 }
 
+// Where all messages have one length, the compiler takes all that depends on it out of the loops.
 std::size_t ReceiveRing::put(const InboundBurst& burst, bool is_far) {
   if (reader_.is_broken()) return 0;
   if (free_slot_count_ < burst.payloads.size()) take_returns();
   const std::size_t room =
       std::min<std::size_t>({burst.payloads.size(), free_slot_count_, kLocalBurst});
   if (room == 0) return 0;
-  std::array<std::uint32_t, kLocalBurst> lengths, blocks;
-  for (std::size_t i = 0; i < room; ++i) lengths[i] = burst.length(i);
-  // Judged by the first payload; the others are mostly like it.
-  const bool streams = is_far && is_worth_streaming(room, lengths[0]);
-  const std::size_t count = place(std::span{lengths}.first(room), !streams, blocks);
-  if (count == 0) return 0;
-  std::byte* const arena = receive_arena_;
-  for (std::size_t i = 0; i < count; ++i) {
-    std::byte* const to = arena + (blocks[i] & ~BlockAllocator::kOrderMask);
-    const std::span<const std::byte> payload = burst.payloads[i];
-    if (payload.size() != lengths[i]) {
-      std::memcpy(to, payload.data(), payload.size());
-      std::memcpy(to + payload.size(), burst.rests[i].data(), burst.rests[i].size());
-    } else if (streams) {
-      stream_bytes(to, payload.data(), payload.size());
-    } else {
-      copy_payload(to, payload.data(), payload.size());
-    }
+  if (const std::uint32_t length = burst.same_length; length != 0) {
+    return put_first(burst, room, is_far, [length](std::size_t) { return length; });
   }
-  describe(burst, lengths.data(),
-           std::span{blocks}.first(count));  // while what was streamed leaves
+  std::array<std::uint32_t, kLocalBurst> lengths;
+  for (std::size_t i = 0; i < room; ++i) lengths[i] = burst.length(i);
+  return put_first(burst, room, is_far, [&lengths](std::size_t i) { return lengths[i]; });
+}
+
+template <typename LengthOf>
+std::size_t ReceiveRing::put_first(const InboundBurst& burst, std::size_t most, bool is_far,
+                                   LengthOf length_of) {
+  // Judged by the first payload; the others are mostly like it.
+  const bool streams = is_far && is_worth_streaming(most, length_of(0));
+  std::array<std::uint32_t, kLocalBurst> blocks;
+  const std::size_t count = place(length_of, !streams, std::span{blocks}.first(most));
+  if (count == 0) return 0;
+  const auto copy_all = [&, arena = receive_arena_, payloads = burst.payloads.data()](auto copy) {
+    for (std::size_t i = 0; i < count; ++i) {
+      std::byte* const to = arena + (blocks[i] & ~BlockAllocator::kOrderMask);
+      const std::span<const std::byte> payload = payloads[i];
+      if (payload.size() == length_of(i)) [[likely]] {
+        copy(to, payload.data(), length_of(i));
+      } else {
+        std::memcpy(to, payload.data(), payload.size());
+        std::memcpy(to + payload.size(), burst.rests[i].data(), burst.rests[i].size());
+      }
+    }
+  };
+  if (streams) {
+    copy_all([](auto... arguments) { stream_bytes(arguments...); });
+  } else if (burst.same_length >= 16 && burst.same_length <= 64) {
+    copy_all(LineCopy(burst.same_length));
+  } else {
+    copy_all([](auto... arguments) { copy_payload(arguments...); });
+  }
+  describe(burst, std::span{blocks}.first(count), length_of);  // while what was streamed leaves
   if (streams) end_stream();
   show_if_local(burst.from);
   // The next burst is likely to be as this one: asks for the lines it will write.
@@ -151,36 +185,39 @@ std::size_t ReceiveRing::put(const InboundBurst& burst, bool is_far) {
   }
   if (streams) return count;
   receive_blocks_.foresee(
-      lengths[0], static_cast<std::uint32_t>(count),
-      [this](std::uint32_t offset) { prefetch_to_write(receive_arena_ + offset); });
+      length_of(0), static_cast<std::uint32_t>(count),
+      [arena = receive_arena_](std::uint32_t offset) { prefetch_to_write(arena + offset); });
   return count;
 }
 
 // Gives a slot and a descriptor to the first messages of the burst, which lie in these blocks.
-void ReceiveRing::describe(const InboundBurst& burst, const std::uint32_t* lengths,
-                           std::span<const std::uint32_t> blocks) {
+template <typename LengthOf>
+void ReceiveRing::describe(const InboundBurst& burst, std::span<const std::uint32_t> blocks,
+                           LengthOf length_of) {
   // Locals, since the program's memory might be any of ours as far as the compiler knows.
-  ReceiveDescriptor* const ring = receive_ring_;
   Slot* const slots = slots_.data();
-  const std::uint32_t* const handles = free_handles_.data() + free_slot_count_ - 1;
-  const std::uint32_t tail = receive_tail_;
+  const std::uint32_t* next_free = free_handles_.data() + free_slot_count_;
   const std::uint64_t header =
       burst.type.value |
       std::uint64_t{ReceiveDescriptor::rest_of(burst.from.value, burst.priority.value)} << 32;
   const auto count = static_cast<std::uint32_t>(blocks.size());
   std::uint64_t bytes = 0;
-  for (std::uint32_t i = 0; i < count; ++i) {
-    const std::uint64_t length = lengths[i];
-    const std::uint32_t handle = *(handles - i);
-    Slot& slot = slots[handle % kReceiveSlots];
-    slot.handle = handle;
-    slot.block = blocks[i];
-    write_words(&ring[(tail + i) % kReceiveSlots],
-                (blocks[i] & ~BlockAllocator::kOrderMask) | length << 32,
-                header | std::uint64_t{handle} << 32);
-    bytes += length;
+  for (std::size_t i = 0; i < count;) {
+    const std::size_t at = (receive_tail_ + i) % kReceiveSlots;
+    ReceiveDescriptor* to = receive_ring_ + at;
+    for (const std::size_t end = std::min<std::size_t>(count, i + kReceiveSlots - at); i < end;
+         ++i) {
+      const std::uint64_t length = length_of(i);
+      const std::uint32_t handle = *--next_free, block = blocks[i];
+      Slot& slot = slots[handle % kReceiveSlots];
+      slot.handle = handle;
+      slot.block = block;
+      write_words(to++, (block & ~BlockAllocator::kOrderMask) | length << 32,
+                  header | std::uint64_t{handle} << 32);
+      bytes += length;
+    }
   }
-  receive_tail_ = tail + count;
+  receive_tail_ += count;
   free_slot_count_ -= count;
   stalled_ = false;
   add(messages_, count);
@@ -206,29 +243,33 @@ std::uint32_t ReceiveRing::take_returns() {
 // Some of the returns before `tail`: those with blocks of one size, which go back together, or one
 // that names no slot.
 void ReceiveRing::take_return_run(std::uint32_t tail) {
-  std::array<std::uint32_t, kLocalBurst> offsets;
+  std::array<std::uint32_t, 2 * kLocalBurst> offsets;
   Slot* const slots = slots_.data();
-  std::uint32_t head = return_head_, free_slots = free_slot_count_, run = 0, order = 0;
-  bool is_bad = false;
-  for (; head != tail && run < kLocalBurst; ++head) {
-    const auto handle = word_once<std::uint32_t>(&return_ring_[head % kReceiveSlots]);
+  const std::uint32_t at = return_head_ % kReceiveSlots;
+  const std::uint32_t* const returns = return_ring_ + at;
+  std::uint32_t* const free_handles = free_handles_.data() + free_slot_count_;
+  const std::size_t most =
+      std::min<std::size_t>({tail - return_head_, kReceiveSlots - at, offsets.size()});
+  const std::uint32_t order =
+      slots[word_once<std::uint32_t>(returns) % kReceiveSlots].block & BlockAllocator::kOrderMask;
+  std::size_t run = 0;
+  for (; run < most; ++run) {
+    const auto handle = word_once<std::uint32_t>(returns + run);
     Slot& slot = slots[handle % kReceiveSlots];
-    is_bad = slot.handle != handle;
-    if (is_bad) break;
-    if (run == 0) order = slot.block & BlockAllocator::kOrderMask;
-    if ((slot.block & BlockAllocator::kOrderMask) != order) break;
-    offsets[run++] = slot.block - order;
+    const std::uint32_t offset = slot.block ^ order;
+    if (slot.handle != handle || (offset & BlockAllocator::kOrderMask) != 0) break;
+    offsets[run] = offset;
     slot.handle = ~handle;  // names another slot, so that nothing returned here is like it
-    free_handles_[free_slots++] = next_handle(handle);
+    free_handles[run] = next_handle(handle);
   }
-  return_head_ = head;
-  free_slot_count_ = free_slots;
+  if (run == 0) {
+    ++return_head_;
+    return reader_.violation(1);
+  }
+  return_head_ += static_cast<std::uint32_t>(run);
+  free_slot_count_ += static_cast<std::uint32_t>(run);
   receive_blocks_.release_burst(std::span{offsets}.first(run),
                                 static_cast<BlockAllocator::Order>(order));
-  if (is_bad) {
-    ++return_head_;
-    reader_.violation(1);
-  }
 }
 
 // The sender may learn the outcome before this ring's turn to publish.

@@ -95,10 +95,14 @@ class ReceiveRing final : public Inbox {
   void show_if_local(NodeId from);
   std::uint32_t allocate(std::uint32_t length);
   void take_return_run(std::uint32_t tail);
-  std::size_t place(std::span<const std::uint32_t> lengths, bool asks_for_lines,
-                    std::span<std::uint32_t> blocks);
-  void describe(const InboundBurst& burst, const std::uint32_t* lengths,
-                std::span<const std::uint32_t> blocks);
+  template <typename LengthOf>
+  std::size_t put_first(const InboundBurst& burst, std::size_t most, bool is_far,
+                        LengthOf length_of);
+  template <typename LengthOf>
+  std::size_t place(LengthOf length_of, bool asks_for_lines, std::span<std::uint32_t> blocks);
+  template <typename LengthOf>
+  void describe(const InboundBurst& burst, std::span<const std::uint32_t> blocks,
+                LengthOf length_of);
 
   RingReader& reader_;
   std::atomic<std::uint32_t>& shared_tail_;
