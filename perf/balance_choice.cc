@@ -17,7 +17,7 @@
 #include <thread>
 #include <vector>
 
-#include "control/core/balance_tables.h"
+#include "control/core/balancer.h"
 #include "dataplane/client/load_balancer.h"
 #include "dataplane/system/command_line.h"
 #include "perf/dataplane_child.h"
@@ -30,30 +30,58 @@ using perf::fail_call;
 
 constexpr int kChoicesAtOnce = 1'024;
 constexpr Nanos kTurn = milliseconds(5);
+constexpr const char* kService = "inference";
 
-void write_table(const std::string& path, std::size_t nodes) {
+// kService has an instance on each node. The others have one each, as far as the registry has room.
+void write_services(InstanceTable& table, std::size_t nodes, std::uint32_t services) {
+  control::Balancer balancer(NodeId{1}, {.slow_start = Nanos{0}});
+  std::vector<control::BalanceMember> members;
+  for (std::uint16_t id = 1; id <= nodes; ++id) members.push_back({NodeId{id}, ""});
+  balancer.set_members(members);
+  balancer.set_links(kAllMembers);
+  control::ServiceList list;
+  for (std::uint32_t slot = 0; slot < kServiceSlots && slot + 1 < services + nodes; ++slot) {
+    const std::string name = slot < nodes ? kService : "service-" + std::to_string(slot);
+    list[name].push_back({slot, members[slot % nodes].id, "instance"});
+  }
+  balancer.services().set_services(list);
+  balancer.tick(seconds(1));
+  balancer.services().publish(table);
+}
+
+void write_table(const std::string& path, std::size_t nodes, std::uint32_t services) {
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (file < 0 || ::ftruncate(file, sizeof(BalanceTable)) != 0) fail_call(path.c_str());
-  void* at = ::mmap(nullptr, sizeof(BalanceTable), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+  if (file < 0 || ::ftruncate(file, sizeof(BalanceFile)) != 0) fail_call(path.c_str());
+  void* at = ::mmap(nullptr, sizeof(BalanceFile), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   ::close(file);
   if (at == MAP_FAILED) fail_call(path.c_str());
-  auto* table = static_cast<BalanceTable*>(at);
+  BalanceTable* const table = &static_cast<BalanceFile*>(at)->nodes;
+  if (services != 0) write_services(static_cast<BalanceFile*>(at)->services, nodes, services);
   control::NodeWeights weights{};
   std::fill_n(weights.begin(), nodes, 1.0f);
-  const auto rows = std::make_unique<BalanceNodes>();
+  const auto rows = std::make_unique<BalancePool>();
   const auto hash = control::build_hash(weights);
   rows->hash_version = table->write_hash(std::span<const std::uint8_t, kHashEntries>{hash});
   rows->known = rows->usable = rows->near =
       nodes == kNodesMax ? ~std::uint64_t{0} : balance_bit(nodes) - 1;
   rows->uses_model = 1;
-  const auto schedule = control::build_schedule(weights);
-  std::copy(schedule.begin(), schedule.end(), rows->schedule.begin());
-  rows->schedule_length = static_cast<std::uint32_t>(schedule.size());
+  rows->rounds = control::build_rounds(weights);
   for (std::size_t i = 0; i < nodes; ++i) {
-    rows->nodes[i] = {.share = 1, .load = 0.01f * static_cast<float>(i), .service_ns = 1e6f};
+    rows->rows[i] = {.share = 1, .load = 0.01f * static_cast<float>(i), .service_ns = 1e6f};
   }
   table->write(*rows);
-  ::munmap(at, sizeof(BalanceTable));
+  ::munmap(at, sizeof(BalanceFile));
+}
+
+void choose_instances(int algorithm, std::uint64_t& choices) {
+  char key[16] = {};
+  const load_balancer_request_t request{
+      .algorithm = algorithm, .session_keys = key, .key_len = sizeof key, .service = kService};
+  for (int i = 0; i < kChoicesAtOnce; ++i, ++choices) {
+    std::memcpy(key, &choices, sizeof choices);
+    load_balancer_instance_t instance;
+    if (load_balancer_select_instances(&request, &instance, 1) != 1) fail_call("a choice");
+  }
 }
 
 void choose_some(int algorithm, std::uint64_t& choices) {
@@ -123,19 +151,23 @@ Times choose(int algorithm, std::size_t self, std::size_t threads, Nanos begin,
 int main(int argc, char** argv) {
   int algorithm = 0;
   std::size_t nodes = 16;
+  std::uint32_t services = 0;
+  bool is_of_service = false;
   std::vector<int> cpus = {0};
   double run_seconds = 1;
   args::App app{"Nanoseconds a choice of a node"};
   app.add_option("--algorithm", algorithm, "0 to 4, as in load_balancer.h")
       ->check(args::range(0, 4));
   app.add_option("--nodes", nodes, "in the table")->check(args::range(1u, 64u));
+  app.add_option("--services", services, "in the table")->check(args::range(0u, kServiceSlots));
+  app.add_flag("--instances", is_of_service, "one thread chooses instances of a service instead");
   app.add_option("--cpu", cpus, "a thread on each");
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   const TemporaryFolder folder;
   if (folder.path().empty()) fail_call("mkdtemp");
-  write_table(folder.path() + "/node-1-balance", nodes);
+  write_table(folder.path() + "/node-1-balance", nodes, services);
   ::setenv("RINGROAD_RUNTIME_DIR", folder.path().c_str(), 1);
   if (dist_net_init(1, nullptr, nullptr, nullptr) != DIST_NET_SUCCESS) fail_call("dist_net_init");
   if (load_balancer_init() != 0) fail_call("load_balancer_init");
@@ -146,7 +178,10 @@ int main(int argc, char** argv) {
   if (cpus.size() == 1) {
     perf::pin_to(cpus[0]);
     std::uint64_t choices = 0;
-    const auto cost = perf::microbenchmark(run_seconds, [&] { choose_some(algorithm, choices); });
+    const auto cost =
+        is_of_service
+            ? perf::microbenchmark(run_seconds, [&] { choose_instances(algorithm, choices); })
+            : perf::microbenchmark(run_seconds, [&] { choose_some(algorithm, choices); });
     const double ns = cost.cpu_seconds * 1e9 / kChoicesAtOnce;
     perf::print_result({{"busiest", busiest}, {"value", ns}, {"alone", ns}});
     return 0;

@@ -27,6 +27,7 @@ add_test_setup('machine', is_default: true, exclude_suites: ['long', 'containers
         'RINGROAD_TIMING_FILES': ' '.join(timing_files)})
 
 subdir('scenarios')
+subdir('sim/balance')  # unit tests use its cluster
 subdir('unit')
 subdir('sim')
 subdir('model')

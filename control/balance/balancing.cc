@@ -14,7 +14,7 @@ BalanceOptions balance_options(const BalanceConfig& config) {
           .near_load_max = config.near_load_percent / 100.0};
 }
 
-Balancing::Balancing(const NodeConfig& config, const ServiceNodes& services, Log& log)
+Balancing::Balancing(const NodeConfig& config, const ServiceLister& services, Log& log)
     : host_socket_(config.host.socket),
       group_(config.host.group),
       services_(services),
@@ -33,13 +33,15 @@ void Balancing::start() {
   if (!listening.ok()) {
     log_.warning("programs cannot report results", {{"reason", std::string(listening.message())}});
   }
-  auto file = PublishedFile::continue_or_make(host::balance_file(host_socket_), group_,
-                                              sizeof(BalanceTable));
-  if (!file.ok()) {
-    log_.error("no balancing table", {{"reason", std::string(file.status().message())}});
+  auto opened = PublishedFile::continue_or_make(host::balance_file(host_socket_), group_,
+                                                sizeof(BalanceFile), BalanceFile::bytes_with(0));
+  if (!opened.ok()) {
+    log_.error("no balancing table", {{"reason", std::string(opened.status().message())}});
     return;
   }
-  file_ = *std::move(file);
+  file_ = *std::move(opened);
+  balancer_.services().continue_from(file().services);
+  groups_reserved_ = file().services.groups_used();
 }
 
 void Balancing::set_config(const NodeConfig& config) {
@@ -54,7 +56,12 @@ void Balancing::set_config(const NodeConfig& config) {
 }
 
 void Balancing::tick(Nanos now) {
-  balancer_.tick(results_.poll(), now);
+  results_.poll(balancer_);
+  if (auto latest = services_.services(); latest != listed_) {
+    listed_ = std::move(latest);
+    balancer_.services().set_services(*listed_);
+  }
+  balancer_.tick(now);
   if (file_ != nullptr) publish();
 }
 
@@ -63,29 +70,25 @@ void Balancing::publish() {
   if (const NodeWeights weights = balancer_.hash_weights(); weights != hashed_) {
     hashed_ = weights;
     const std::vector<std::uint8_t> hash = build_hash(weights);
-    nodes_->hash_version = table().write_hash(std::span<const std::uint8_t, kHashEntries>{hash});
+    nodes_->hash_version =
+        file().nodes.write_hash(std::span<const std::uint8_t, kHashEntries>{hash});
   }
   publish_services();
   balancer_.fill(*nodes_);
-  table().write(*nodes_);
+  file().nodes.write(*nodes_);
 }
 
 void Balancing::publish_services() {
-  auto services = services_.services();
-  if (services == services_told_) return;
-  const auto listed = std::make_unique<BalanceServices>();
-  for (const auto& [name, nodes] : services) {
-    if (listed->count == kServicesMax) {
-      log_.warning("more services than the balancing table holds", {{"most", kServicesMax}});
-      break;
+  const std::uint32_t groups = balancer_.services().groups_used();
+  if (groups > groups_reserved_) {
+    const std::size_t from = BalanceFile::bytes_with(groups_reserved_);
+    const absl::Status space = file_->reserve(from, BalanceFile::bytes_with(groups) - from);
+    if (space.ok()) groups_reserved_ = groups;
+    if (!std::exchange(lacks_space_, !space.ok()) && !space.ok()) {
+      log_.error("new services cannot be balanced", {{"reason", std::string(space.message())}});
     }
-    if (name.size() >= kServiceNameMax) continue;  // the registry's own limit is lower
-    BalanceService& row = listed->services[listed->count++];
-    std::ranges::copy(name, row.name);
-    row.nodes = nodes;
   }
-  table().write(*listed);
-  services_told_ = std::move(services);
+  balancer_.services().publish(file().services, groups_reserved_);
 }
 
 BalanceNews Balancing::measure(const Traffic& traffic) {
@@ -131,7 +134,9 @@ void Balancing::order(NodeId node, float weight, bool draining, std::int64_t wal
 }
 
 BalanceCounts Balancing::counts() const {
-  BalanceCounts counts{.decisions = results_.decisions(), .members = balancer_.members()};
+  BalanceCounts counts{.decisions = results_.decisions(),
+                       .members = balancer_.members(),
+                       .services = balancer_.services().counts()};
   for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
     counts.health[id - 1u] = balancer_.status(NodeId{id}).health;
   }

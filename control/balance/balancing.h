@@ -6,8 +6,6 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "control/balance/machine_load.h"
 #include "control/balance/result_socket.h"
@@ -20,16 +18,16 @@
 
 namespace ringroad::control {
 
-// The services of the cluster, by type, each with a mask of its nodes.
-class ServiceNodes {
+class ServiceLister {
  public:
-  virtual ~ServiceNodes() = default;
-  virtual std::vector<std::pair<std::string, std::uint64_t>> services() const { return {}; }
+  virtual ~ServiceLister() = default;
+  // The same object for as long as no service changes.
+  virtual std::shared_ptr<const ServiceList> services() const = 0;
 };
 
 class Balancing {
  public:
-  Balancing(const NodeConfig& config, const ServiceNodes& services, Log& log);
+  Balancing(const NodeConfig& config, const ServiceLister& services, Log& log);
 
   // Without the file or the socket there is no balancing, and the log says why. Messages go on.
   void start();
@@ -60,12 +58,12 @@ class Balancing {
 
  private:
   void apply_orders();
-  BalanceTable& table() { return *static_cast<BalanceTable*>(file_->memory()); }
+  BalanceFile& file() { return *static_cast<BalanceFile*>(file_->memory()); }
   void publish();
   void publish_services();
 
   const std::string host_socket_, group_;
-  const ServiceNodes& services_;
+  const ServiceLister& services_;
   Log& log_;
   Balancer balancer_;
   std::array<Nanos, kNodesMax> read_{};  // when the records were told that read() has seen
@@ -74,9 +72,11 @@ class Balancing {
   MachineLoadReader machine_;
   ResultSocket results_;
   std::unique_ptr<PublishedFile> file_;
-  std::unique_ptr<BalanceNodes> nodes_ = std::make_unique<BalanceNodes>();
+  std::unique_ptr<BalancePool> nodes_ = std::make_unique<BalancePool>();
   NodeWeights hashed_{};  // what the published hash was built from
-  std::vector<std::pair<std::string, std::uint64_t>> services_told_;
+  std::shared_ptr<const ServiceList> listed_;
+  std::uint32_t groups_reserved_ = 0;  // for which the file has space
+  bool lacks_space_ = false;
 };
 
 BalanceOptions balance_options(const BalanceConfig& config);

@@ -14,30 +14,21 @@
 namespace ringroad::control {
 namespace {
 
-// The most in one report about a node. Higher numbers are refused.
-constexpr std::uint64_t kRequestsMax = 1'000'000'000;
-constexpr std::uint64_t kLatencySumMax = std::uint64_t{1} << 60;
+// The most in one row of a report. Rows with higher numbers are left out.
+constexpr std::uint32_t kRequestsMax = 100'000'000;
+constexpr std::uint64_t kSumMax = std::uint64_t{1} << 60;
+constexpr std::uint64_t kDecisionsMax = std::uint64_t{1} << 40;
 
-bool is_report(const host::BalanceReport& report) {
-  return report.magic == host::kBalanceMagic && report.version == host::kBalanceReportVersion;
+bool is_report(const host::BalanceReport& report, std::size_t bytes) {
+  return bytes >= host::BalanceReport::bytes_with(0) && report.magic == host::kBalanceMagic &&
+         report.version == host::kBalanceReportVersion &&
+         report.count <= host::BalanceReport::kRowsMax &&
+         bytes == host::BalanceReport::bytes_with(report.count);
 }
 
-// Counts only grow. Nothing: they did not, or by more than can be.
-std::uint64_t growth(std::uint64_t before, std::uint64_t after, std::uint64_t most) {
-  return after >= before && after - before <= most ? after - before : 0;
-}
-
-RequestResults results_between(const host::BalanceReport::Node& before,
-                               const host::BalanceReport::Node& after) {
-  const std::uint64_t successes = growth(before.successes, after.successes, kRequestsMax);
-  const std::uint64_t failures = growth(before.failures, after.failures, kRequestsMax);
-  return {
-      .successes = static_cast<std::uint32_t>(successes),
-      .failures = static_cast<std::uint32_t>(failures),
-      .failures_in_row = static_cast<std::uint32_t>(std::min(after.failures_in_row, kRequestsMax)),
-      .latency_ns =
-          static_cast<double>(growth(before.latency_ns, after.latency_ns, kLatencySumMax)),
-      .line = static_cast<double>(growth(before.line, after.line, kLatencySumMax))};
+bool is_plausible(const host::BalanceReport::Row& row) {
+  return row.successes <= kRequestsMax && row.failures <= kRequestsMax &&
+         row.latency_ns <= kSumMax && row.line <= kSumMax;
 }
 
 }  // namespace
@@ -71,41 +62,44 @@ void ResultSocket::accept_programs() {
   }
 }
 
-bool ResultSocket::read(Program& program, UserResults& sums) {
-  constexpr int kReportsMax = 16;  // of one program, in one pass; the latest has all counts
-  host::BalanceReport latest = program.last;
+bool ResultSocket::read(const Program& program, Balancer& balancer) {
+  std::map<std::pair<std::uint32_t, std::uint64_t>, RequestResults> sums;  // by place and key
+  host::BalanceReport report;
   bool is_there = true;
-  for (int i = 0; i < kReportsMax; ++i) {
-    host::BalanceReport report;
+  for (int i = 0; i < host::BalanceReport::kBurstMax; ++i) {
     const ReceivedBytes received =
         receive_bytes(program.socket.get(), std::as_writable_bytes(std::span{&report, 1}), {});
     if (received.result == SocketResult::kAgain) break;
-    is_there = received.result == SocketResult::kDone && received.size == sizeof report &&
-               is_report(report);
+    is_there = received.result == SocketResult::kDone && is_report(report, received.size);
     if (!is_there) break;
-    latest = report;
+    for (const host::BalanceReport::Row& row : std::span(report.rows).first(report.count)) {
+      if (!is_plausible(row)) continue;
+      RequestResults& sum = sums[{row.place, row.key}];
+      sum.add({.successes = row.successes,
+               .failures = row.failures,
+               .latency_ns = static_cast<double>(row.latency_ns),
+               .line = static_cast<double>(row.line)});
+      sum.failures_in_row = row.failures_in_row;  // the program's latest word
+    }
+    for (std::size_t k = 0; k < decisions_.size(); ++k) {
+      if (report.decisions[k] <= kDecisionsMax) decisions_[k] += report.decisions[k];
+    }
   }
-  for (std::size_t node = 0; node < kNodesMax; ++node) {
-    sums.nodes[node].add(results_between(program.last.nodes[node], latest.nodes[node]));
+  const Reporter reporter{.user = program.user, .is_trusted = is_owner(program.user)};
+  for (const auto& [member, sum] : sums) {
+    const auto [place, key] = member;
+    if (place < host::kNodePlaces) {
+      balancer.services().add_results(reporter, place, key, sum);
+    } else if (place - host::kNodePlaces < kNodesMax) {
+      balancer.add_results(reporter, place - host::kNodePlaces, sum);
+    }
   }
-  for (std::size_t k = 0; k < decisions_.size(); ++k) {
-    decisions_[k] += growth(program.last.decisions[k], latest.decisions[k], kLatencySumMax);
-  }
-  program.last = latest;
   return is_there;
 }
 
-std::vector<UserResults> ResultSocket::poll() {
+void ResultSocket::poll(Balancer& balancer) {
   accept_programs();
-  std::map<uid_t, UserResults> users;
-  std::erase_if(programs_, [&](Program& program) {
-    UserResults& sums = users[program.user];
-    sums.is_trusted = is_owner(program.user);
-    return !read(program, sums);
-  });
-  std::vector<UserResults> results;
-  for (const auto& [user, sums] : users) results.push_back(sums);
-  return results;
+  std::erase_if(programs_, [&](const Program& program) { return !read(program, balancer); });
 }
 
 }  // namespace ringroad::control

@@ -1,5 +1,5 @@
 // Programs' results (BalanceReport of dataplane/host/balance_protocol.h): listens at the socket,
-// reads what has come, and sums it up by user. Does not block, and is polled.
+// reads what has come, and hands it to the balancer. Does not block, and is polled.
 #pragma once
 
 #include <sys/types.h>
@@ -23,8 +23,8 @@ class ResultSocket {
   // leaves the socket usable for our own user is in `warning`.
   absl::Status listen(const std::string& path, const std::string& group, std::string& warning);
 
-  // Returns the reports since the last call, one entry a user.
-  std::vector<UserResults> poll();
+  // Adds the reports since the last call to the balancer's next tick.
+  void poll(Balancer& balancer);
 
   // Choices of all programs since the start, by algorithm.
   const std::array<std::uint64_t, kBalanceAlgorithms>& decisions() const { return decisions_; }
@@ -34,12 +34,11 @@ class ResultSocket {
   struct Program {
     FileDescriptor socket;
     uid_t user = 0;
-    host::BalanceReport last;
   };
 
   void accept_programs();
   // False: the program has gone, or sent what no library sends.
-  bool read(Program& program, UserResults& sums);
+  bool read(const Program& program, Balancer& balancer);
 
   UnixListener listener_;
   std::vector<Program> programs_;

@@ -76,7 +76,8 @@ absl::StatusOr<std::unique_ptr<PublishedFile>> PublishedFile::make(const std::st
 }
 
 absl::StatusOr<std::unique_ptr<PublishedFile>> PublishedFile::continue_or_make(
-    const std::string& path, const std::string& group, std::size_t bytes) {
+    const std::string& path, const std::string& group, std::size_t bytes,
+    std::size_t reserved_bytes) {
   if (FileDescriptor earlier = open_earlier(path, bytes); earlier.valid()) {
     if (auto status = give_to_group(earlier, path, group); !status.ok()) return status;
     std::unique_ptr<PublishedFile> file{new PublishedFile(path, std::move(earlier), bytes)};
@@ -86,7 +87,7 @@ absl::StatusOr<std::unique_ptr<PublishedFile>> PublishedFile::continue_or_make(
   }
   auto file = make(path, group, bytes);
   if (!file.ok()) return file;
-  if (auto status = (*file)->reserve(0, bytes); !status.ok()) return status;
+  if (auto status = (*file)->reserve(0, reserved_bytes); !status.ok()) return status;
   if (auto status = (*file)->publish(); !status.ok()) return status;
   return file;
 }

@@ -23,10 +23,10 @@ class PublishedFile {
                                                              const std::string& group,
                                                              std::size_t bytes);
   // The file of an earlier control process, so that programs need not open another one. Else a new
-  // one, with room for all its bytes and with its name.
-  static absl::StatusOr<std::unique_ptr<PublishedFile>> continue_or_make(const std::string& path,
-                                                                         const std::string& group,
-                                                                         std::size_t bytes);
+  // one, with room for its first `reserved_bytes` and with its name.
+  static absl::StatusOr<std::unique_ptr<PublishedFile>> continue_or_make(
+      const std::string& path, const std::string& group, std::size_t bytes,
+      std::size_t reserved_bytes);
   ~PublishedFile();
   PublishedFile(const PublishedFile&) = delete;
   PublishedFile& operator=(const PublishedFile&) = delete;

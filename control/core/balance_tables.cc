@@ -2,38 +2,25 @@
 
 #include <algorithm>
 #include <cmath>
-#include <numeric>
 #include <span>
 
 #include "dataplane/base/prng.h"
 
 namespace ringroad::control {
 
-std::vector<std::uint8_t> build_schedule(const NodeWeights& weights) {
-  std::array<std::int32_t, kNodesMax> steps{};
-  std::int32_t divisor = 0;
-  for (std::size_t i = 0; i < kNodesMax; ++i) {
-    if (weights[i] <= 0) continue;
-    const float exact = std::min(weights[i], 1.0f) * static_cast<float>(kWeightSteps);
-    steps[i] = std::max(1, static_cast<std::int32_t>(std::lround(exact)));
-    divisor = std::gcd(divisor, steps[i]);
-  }
-  if (divisor == 0) return {};
-  for (std::int32_t& step : steps) step /= divisor;
-  const std::int32_t sum = std::accumulate(steps.begin(), steps.end(), 0);
-  std::array<std::int32_t, kNodesMax> credit{};
-  std::vector<std::uint8_t> schedule;
-  for (std::int32_t turn = 0; turn < sum; ++turn) {
-    std::int32_t most = 0;  // in a loop that compilers vectorize
-    for (std::size_t i = 0; i < kNodesMax; ++i) {
-      credit[i] += steps[i];
-      most = credit[i] > most ? credit[i] : most;
+BalanceRounds build_rounds(const NodeWeights& weights) {
+  const float largest = std::ranges::max(weights);
+  BalanceRounds rounds{};
+  for (std::size_t member = 0; member < kMembersMax; ++member) {
+    if (weights[member] <= 0) continue;
+    const auto steps = static_cast<std::size_t>(
+        std::max(1L, std::lround(weights[member] / largest * float{kWeightSteps})));
+    // Each member begins in another round, so that light ones do not all come at once.
+    for (std::size_t step = 0; step < steps; ++step) {
+      rounds[(member + step * kWeightSteps / steps) % kWeightSteps] |= balance_bit(member);
     }
-    const auto next = std::ranges::find(credit, most);
-    *next -= sum;
-    schedule.push_back(static_cast<std::uint8_t>(next - credit.begin() + 1));
   }
-  return schedule;
+  return rounds;
 }
 
 namespace {

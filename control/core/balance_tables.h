@@ -1,4 +1,4 @@
-// Builds what callers look up: the schedule of round robin, and the places of the consistent hash.
+// Builds what callers look up: the rounds of round robin, and the places of the consistent hash.
 #pragma once
 
 #include <array>
@@ -11,9 +11,9 @@ namespace ringroad::control {
 
 using NodeWeights = std::array<float, kNodesMax>;  // 0: gets nothing
 
-// Node ids, each as often as its weight says in sixteenths, evenly spread (nginx's smooth weighted
-// round robin). A weight is 0 to 1, and one above 0 counts as a sixteenth at least.
-std::vector<std::uint8_t> build_schedule(const NodeWeights& weights);
+// The member with the largest weight is in all rounds, and the others in proportion, evenly spread.
+// A weight above 0 counts as a sixteenth of the largest at least.
+BalanceRounds build_rounds(const NodeWeights& weights);
 
 // A node id for each place, in proportion to the weights within 1 %. If a node comes or goes,
 // hardly a place moves between two others: Maglev's own way of filling the table moves a third more

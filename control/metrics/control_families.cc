@@ -159,6 +159,23 @@ void add_balance_families(const BalanceCounts& balance, FamilyList& families) {
     families.add(
         true, {{"peer", std::to_string(i + 1)}, {"status", node_health_name(balance.health[i])}});
   }
+  families.gauge("dist_lb_service_instances",
+                 "A service's instances by their state in this node's balancing. Up to 50 services "
+                 "have series, first those with reported requests. The rest are summed up as "
+                 "\"other services\".");
+  for (const ServiceCounts& service : balance.services) {
+    for (std::size_t i = 0; i < kNodeHealths; ++i) {
+      families.add(
+          service.instances[i],
+          {{"service", service.name}, {"status", node_health_name(static_cast<NodeHealth>(i))}});
+    }
+  }
+  families.counter("dist_lb_service_requests_total",
+                   "Results that this node's programs reported, for the same services.");
+  for (const ServiceCounts& service : balance.services) {
+    families.add(service.successes, {{"service", service.name}, {"result", "success"}});
+    families.add(service.failures, {{"service", service.name}, {"result", "failure"}});
+  }
 }
 
 }  // namespace

@@ -379,8 +379,10 @@ void ControlProcess::publish_own_record(Nanos now) {
   NodeEntry& own = state_.table().own();
   const Balancing::Traffic traffic = traffic_of(state_, now);
   own.record.identity = own_identity(state_.config(), version_);
-  own.record.services = static_cast<std::uint16_t>(std::ranges::count_if(
-      services_.services(), [&](const auto& each) { return has_node(each.second, own.node); }));
+  own.record.services = static_cast<std::uint16_t>(
+      std::ranges::count_if(*services_.services(), [&](const auto& each) {
+        return std::ranges::contains(each.second, own.node, &ServiceInstance::node);
+      }));
   own.record.load = static_cast<std::uint16_t>(1'000 * traffic.busy_share);
   own.record.clock_seconds = static_cast<std::uint32_t>(
       std::clamp<std::int64_t>(wall_clock_now().count / seconds(1).count, 1, UINT32_MAX));

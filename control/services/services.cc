@@ -1,7 +1,5 @@
 #include "control/services/services.h"
 
-#include <map>
-
 #include "control/base/wait_for_call.h"
 #include "dataplane/system/clock.h"
 
@@ -58,23 +56,23 @@ const ServiceTable* Services::table() {
   return &view_.table(monotonic_now());
 }
 
-std::vector<std::pair<std::string, std::uint64_t>> Services::services() const {
-  std::map<std::string, std::uint64_t> nodes;
-  if (!view_.is_open() && view_.open() != DIST_NET_SUCCESS) return {};
+std::shared_ptr<const ServiceList> Services::services() const {
+  if (!view_.is_open() && view_.open() != DIST_NET_SUCCESS) return listed_.services;
   const ServiceTable& table = view_.table(monotonic_now());
   if (&table == listed_.table && table.version() == listed_.version) return listed_.services;
-  listed_ = {.table = &table, .version = table.version()};
+  const auto list = std::make_shared<ServiceList>();
+  listed_ = {.table = &table, .version = table.version(), .services = list};
   table.read_steadily([&] {
-    nodes.clear();
-    table.for_each("", [&](std::uint32_t, const ServiceFacts& facts) {
+    list->clear();
+    table.for_each("", [&](std::uint32_t slot, const ServiceFacts& facts) {
       if (facts.node >= 1 && facts.node <= kNodesMax) {
-        nodes[facts.type] |= std::uint64_t{1} << (facts.node - 1);
+        (*list)[facts.type].push_back(
+            {slot, NodeId{static_cast<std::uint16_t>(facts.node)}, facts.name});
       }
       return true;
     });
   });
-  listed_.services.assign(nodes.begin(), nodes.end());
-  return listed_.services;
+  return list;
 }
 
 }  // namespace ringroad::control

@@ -3,9 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "asio/awaitable.hpp"
 #include "asio/io_context.hpp"
@@ -17,7 +16,7 @@
 
 namespace ringroad::control {
 
-class Services final : public ServiceNodes {
+class Services final : public ServiceLister {
  public:
   Services(asio::io_context& loop, RegistryLink& link, NodeId node, Log& log,
            const std::string& group = "");
@@ -33,8 +32,7 @@ class Services final : public ServiceNodes {
   // Null: there is none yet; fault() says why.
   const ServiceTable* table();
   const std::string& fault() const { return fault_; }
-  // The types of services, each with a mask of its nodes: bit n - 1 is node n.
-  std::vector<std::pair<std::string, std::uint64_t>> services() const override;
+  std::shared_ptr<const ServiceList> services() const override;
 
  private:
   void note(const RpcResult& result);
@@ -46,7 +44,7 @@ class Services final : public ServiceNodes {
   mutable struct {
     const ServiceTable* table = nullptr;
     std::uint64_t version = 0;
-    std::vector<std::pair<std::string, std::uint64_t>> services = {};
+    std::shared_ptr<const ServiceList> services = std::make_shared<ServiceList>();
   } listed_;
   bool is_stopped_ = false, takes_part_ = false;
   ServiceRegistry::Network network_;

@@ -2,12 +2,9 @@
 
 #include <sys/socket.h>
 
-#include <algorithm>
-#include <cstring>
 #include <span>
 #include <utility>
 
-#include "dataplane/host/balance_protocol.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/unix_socket.h"
 
@@ -16,10 +13,6 @@ namespace {
 
 constexpr Nanos kMaintainEvery = milliseconds(100);
 constexpr Nanos kLookEvery = seconds(1);  // for a newer file, and for control's socket
-// A request without a result for this long does not count as under way any more.
-constexpr Nanos kLostAfter = seconds(10);
-// A longer time is a program's mistake, and would not fit sums.
-constexpr std::uint64_t kLatencyMaxNs = 3'600'000'000'000;
 
 }  // namespace
 
@@ -35,6 +28,9 @@ void BalanceSource::maintain(Nanos now) {
   const std::unique_lock lock{mutex_, std::try_to_lock};
   if (!lock.owns_lock()) return;
   results_.tick(now);
+  for (std::uint32_t group = 0; group < service_results_.groups_end(); ++group) {
+    if (BalanceResults* const results = service_results_.find(group)) results->tick(now);
+  }
   look_for_newer_file(now);
   if (connect_to_control(now)) report_to_control();
 }
@@ -52,6 +48,9 @@ void BalanceSource::after_fork(bool is_child) {
   if (is_child) {
     socket_.reset();
     connect_at_ = {};
+    do fill_report();  // the parent reports what has happened so far
+    while (report_.count != 0);
+    is_report_due_ = false;
   }
   mutex_.unlock();
 }
@@ -66,52 +65,58 @@ bool BalanceSource::connect_to_control(Nanos now) {
 }
 
 void BalanceSource::report_to_control() {
-  host::BalanceReport report;
-  report.decisions = decisions_ended_;
-  for (const BalanceThread* thread : threads_) {
-    for (std::size_t i = 0; i < kBalanceAlgorithms; ++i) {
-      report.decisions[i] += thread->decisions_[i].load(std::memory_order_relaxed);
+  for (int sent = 0; sent < host::BalanceReport::kBurstMax / 2; ++sent) {
+    if (!is_report_due_) fill_report();
+    const auto bytes = std::as_bytes(std::span{&report_, 1});
+    const SocketResult result =
+        send_bytes(socket_.get(), bytes.first(host::BalanceReport::bytes_with(report_.count)), {});
+    is_report_due_ = result != SocketResult::kDone;
+    if (is_report_due_ && result != SocketResult::kAgain) socket_.reset();
+    if (is_report_due_ || report_.count + kMembersMax <= host::BalanceReport::kRowsMax) return;
+  }
+}
+
+// Groups take turns, so that all are reported, however many there are.
+void BalanceSource::fill_report() {
+  std::array<std::uint64_t, kBalanceAlgorithms> decisions = decisions_ended_;
+  for (std::size_t i = 0; i < kBalanceAlgorithms; ++i) {
+    for (const BalanceThread* thread : threads_) {
+      decisions[i] += thread->decisions_[i].load(std::memory_order_relaxed);
+    }
+    report_.decisions[i] = decisions[i] - std::exchange(decisions_told_[i], decisions[i]);
+  }
+  report_.count = 0;
+  const auto add = [this](BalanceResults& results, std::uint32_t first_place) {
+    for_each_member(results.take_nodes_with_news(), [&](std::size_t member) {
+      const BalanceResults::News news = results.take_news(member);
+      report_.rows[report_.count++] = {.key = news.key,
+                                       .latency_ns = news.latency_ns,
+                                       .line = news.line,
+                                       .place = first_place + static_cast<std::uint32_t>(member),
+                                       .successes = news.successes,
+                                       .failures = news.failures,
+                                       .failures_in_row = news.failures_in_row};
+    });
+  };
+  add(results_, host::kNodePlaces);
+  const std::uint32_t groups = service_results_.groups_end();
+  for (std::uint32_t seen = 0; seen < groups; ++seen) {
+    if (report_.count + kMembersMax > host::BalanceReport::kRowsMax) return;
+    const std::uint32_t group = next_group_ % groups;
+    next_group_ = group + 1;
+    if (BalanceResults* const results = service_results_.find(group)) {
+      add(*results, group * std::uint32_t{kMembersMax});
     }
   }
-  for (std::size_t i = 0; i < kNodesMax; ++i) {
-    const BalanceResults::Totals totals = results_.totals(i);
-    report.nodes[i] = {.successes = totals.successes,
-                       .failures = totals.failures,
-                       .latency_ns = totals.latency_ns,
-                       .line = totals.line,
-                       .failures_in_row = results_.failures_in_row(i)};
-  }
-  const SocketResult result = send_bytes(socket_.get(), std::as_bytes(std::span{&report, 1}), {});
-  // Without room, the next one has these counts too.
-  if (result != SocketResult::kDone && result != SocketResult::kAgain) socket_.reset();
-}
-
-std::uint32_t BalanceSource::near_requests_besides(const BalanceThread& own, Nanos now) const {
-  std::uint32_t requests = 0;
-  for (const BalanceThread* thread : threads_) {
-    const Nanos refreshed_at{thread->refreshed_at_.load(std::memory_order_relaxed)};
-    if (thread == &own || now - refreshed_at >= kLostAfter) continue;
-    requests += thread->near_requests_.load(std::memory_order_relaxed);
-  }
-  return requests;
-}
-
-std::uint64_t BalanceSource::find_service(const char* name) const {
-  BalanceServices services;
-  if (!table()->read(services)) return 0;
-  const std::size_t count = std::min<std::size_t>(services.count, kServicesMax);
-  for (std::size_t i = 0; i < count; ++i) {
-    const BalanceService& service = services.services[i];
-    if (std::strncmp(service.name, name, kServiceNameMax) == 0) return service.nodes;
-  }
-  return 0;
 }
 
 BalanceThread::BalanceThread(BalanceSource& source, std::uint64_t seed)
-    : source_(source), table_(source.table()), caller_(source.results(), seed) {
+    : source_(source),
+      table_(&source.table()->nodes),
+      caller_(source.results(), seed),
+      services_(source.service_results_, seed) {
   const std::scoped_lock lock{source_.mutex_};
   source_.threads_.push_back(this);
-  caller_.set_near_elsewhere(source_.near_requests_besides(*this, monotonic_now()));
 }
 
 BalanceThread::~BalanceThread() {
@@ -122,58 +127,62 @@ BalanceThread::~BalanceThread() {
   }
 }
 
-void BalanceThread::refresh() {
+Nanos BalanceThread::look() {
   choices_left_ = kChoicesPerLook;
   const Nanos now = monotonic_now();
-  refreshed_at_.store(now.count, std::memory_order_relaxed);
   source_.maintain(now);
-  const BalanceTable* const before = std::exchange(table_, source_.table());
-  if (table_ != before || !caller_.has_version(table_->version())) {
-    BalanceNodes nodes;
+  const BalanceFile& file = *source_.table();
+  table_ = &file.nodes;
+  looked_version_ = table_->version();
+  services_.use(file.services, now);
+  return now;
+}
+
+void BalanceThread::refresh() {
+  const Nanos now = look();
+  source_.service_results_.note_node_choices();
+  if (table_ != adopted_ || !caller_.has_version(looked_version_)) {
+    BalancePool nodes;
     // If control is writing all the time, the old copy serves once more.
     if (table_->read(nodes)) {
-      source_.results().set_limits(nodes.failures_until_out, nodes.successes_until_back);
-      caller_.adopt(nodes);
-    }
-    if (now - forgot_at_ >= kLostAfter) forget_lost(now);
-    // Another thread may be busy there, and this one does not wait.
-    if (const std::unique_lock lock{source_.mutex_, std::try_to_lock}; lock.owns_lock()) {
-      caller_.set_near_elsewhere(source_.near_requests_besides(*this, now));
+      caller_.adopt(nodes, now);
+      adopted_ = table_;
     }
   }
   if (!caller_.is_fresh()) caller_.look();
 }
 
-// Little's law: the latencies of a time, divided by it, are the requests under way on average.
-void BalanceThread::forget_lost(Nanos now) {
-  const auto window = static_cast<double>((now - forgot_at_).count);
-  const bool is_first = forgot_at_ == Nanos{};
-  forgot_at_ = now;
-  for (std::size_t i = 0; i < kNodesMax; ++i) {
-    const std::uint64_t latency = source_.results().totals(i).latency_ns;
-    const auto spent = static_cast<double>(latency - latency_before_[i]);
-    latency_before_[i] = latency;
-    if (!is_first) caller_.forget_lost(i, spent / window);
-  }
-}
-
 void BalanceThread::report(std::size_t node, bool success, std::uint64_t latency_ns) {
-  latency_ns = std::min(latency_ns, kLatencyMaxNs);
-  end(node);
-  source_.results().report(node, success, static_cast<float>(latency_ns), caller_.line(node));
+  services().report(caller_, node, success, latency_ns);
   source_.maintain(monotonic_now());
 }
 
 void BalanceThread::take_back(std::size_t node) {
-  end(node);
-  const Nanos now = monotonic_now();
-  source_.results().pass_over(node, now);
-  source_.maintain(now);
+  const Nanos now = look();
+  services_.take_back(caller_, node, now);
 }
 
 void BalanceThread::hear(std::size_t node, std::uint32_t queue_depth, float load) {
-  source_.results().hear(node, queue_depth, load);
-  caller_.on_heard(node);
+  services().hear(caller_, node, queue_depth, load);
+}
+
+void BalanceThread::report(const ChosenInstance& instance, bool success, std::uint64_t latency_ns) {
+  services().at(instance, [&](BalanceCaller& caller, std::size_t member) {
+    caller.report(member, success, latency_ns);
+  });
+  source_.maintain(monotonic_now());
+}
+
+void BalanceThread::take_back(const ChosenInstance& instance) {
+  const Nanos now = look();
+  services_.at(instance,
+               [now](BalanceCaller& caller, std::size_t member) { caller.take_back(member, now); });
+}
+
+void BalanceThread::hear(const ChosenInstance& instance, std::uint32_t queue_depth) {
+  services().at(instance, [queue_depth](BalanceCaller& caller, std::size_t member) {
+    caller.hear(member, queue_depth, combined_load(0, 0, 0, queue_depth));
+  });
 }
 
 }  // namespace ringroad::client

@@ -12,11 +12,14 @@
 #include <string>
 #include <vector>
 
-#include "dataplane/base/balance_table.h"
 #include "dataplane/base/ids.h"
+#include "dataplane/base/instance_table.h"
 #include "dataplane/client/fork.h"
 #include "dataplane/client/open_table.h"
+#include "dataplane/client/service_nodes.h"
 #include "dataplane/core/balance_choice.h"
+#include "dataplane/core/service_choice.h"
+#include "dataplane/host/balance_protocol.h"
 #include "dataplane/host/table_view.h"
 #include "dataplane/system/file_descriptor.h"
 
@@ -33,14 +36,11 @@ class BalanceSource final : private Forkable {
   const std::string& host_socket() const { return host_socket_; }
   // Maps the table. An error names the file.
   dist_net_error_t open() { return open_table(view_, " (is ringroad-control running?)", false); }
-  const BalanceTable* table() const { return view_.table(); }
+  const BalanceFile* table() const { return view_.table(); }
   BalanceResults& results() { return results_; }
 
   // Cheap when called too often. One thread at a time does the work, and no other one waits.
   void maintain(Nanos now);
-
-  // The nodes of a service. 0: none has it.
-  std::uint64_t find_service(const char* name) const;
 
  private:
   friend class BalanceThread;
@@ -50,19 +50,22 @@ class BalanceSource final : private Forkable {
   void look_for_newer_file(Nanos now);
   bool connect_to_control(Nanos now);
   void report_to_control();
-  // Requests of other threads at near nodes, as far as these threads have chosen lately. The caller
-  // holds the mutex.
-  std::uint32_t near_requests_besides(const BalanceThread& own, Nanos now) const;
+  void fill_report();
 
   const std::string host_socket_;
   host::BalanceView view_;
   BalanceResults results_;
+  ServiceResults service_results_;
   std::atomic<std::int64_t> maintain_at_{0};
   std::mutex mutex_;  // of all below
   FileDescriptor socket_;
   Nanos look_at_, connect_at_;
   std::vector<const BalanceThread*> threads_;
   std::array<std::uint64_t, kBalanceAlgorithms> decisions_ended_{};  // of threads that have ended
+  std::array<std::uint64_t, kBalanceAlgorithms> decisions_told_{};
+  host::BalanceReport report_;
+  bool is_report_due_ = false;    // the socket had no room for it
+  std::uint32_t next_group_ = 0;  // whose results are reported first
   ForkWatch fork_watch_{*this};
 };
 
@@ -74,62 +77,58 @@ class alignas(kCacheLineBytes) BalanceThread {
   BalanceThread(const BalanceThread&) = delete;
   BalanceThread& operator=(const BalanceThread&) = delete;
 
-  // An id, or 0.
+  // Each returns a node's id, or 0.
   std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceFilter& filter, const void* key,
                        std::size_t size) {
     keep_fresh();
     count(algorithm);
-    const std::uint32_t node = caller_.choose(algorithm, filter, *table_, key, size);
-    publish_near_requests();
-    return node;
+    return algorithm == BalanceAlgorithm::kConsistentHash
+               ? caller_.consistent_hash(*table_, BalanceCaller::hash_key(key, size), filter)
+               : caller_.choose(algorithm, filter);
   }
   std::uint32_t choose(BalanceAlgorithm algorithm, const void* key, std::size_t size) {
     keep_fresh();
     count(algorithm);
-    const std::uint32_t node = choose_of_all(algorithm, key, size);
-    publish_near_requests();
-    return node;
+    return algorithm == BalanceAlgorithm::kConsistentHash
+               ? caller_.consistent_hash(*table_, BalanceCaller::hash_key(key, size))
+               : caller_.choose(algorithm);
   }
+  // `service` is from services().
+  ChosenInstance choose(ServiceRef service, BalanceAlgorithm algorithm, const BalanceFilter& filter,
+                        const void* key, std::size_t size) {
+    count(algorithm);
+    return services_.choose(service, algorithm, filter, BalanceCaller::hash_key(key, size));
+  }
+
+  // Of a choice at that node, with a service or without.
   void report(std::size_t node, bool success, std::uint64_t latency_ns);
-  // The request was not made. Other nodes are preferred for a moment.
   void take_back(std::size_t node);
   void hear(std::size_t node, std::uint32_t queue_depth, float load);
 
-  // With the latest table.
+  void report(const ChosenInstance& instance, bool success, std::uint64_t latency_ns);
+  void take_back(const ChosenInstance& instance);
+  void hear(const ChosenInstance& instance, std::uint32_t queue_depth);
+
+  // Each with the latest table.
   const BalanceCaller& caller() {
     keep_fresh();
     return caller_;
   }
+  ServiceCaller& services() {
+    if (table_ != &source_.table()->nodes || table_->version() != looked_version_ ||
+        --choices_left_ == 0) [[unlikely]] {
+      look();
+    }
+    return services_;
+  }
+  // Memory for targets_of_service().
+  std::vector<ServiceTargets::Target>& targets() { return targets_; }
 
  private:
   friend class BalanceSource;
 
   // Choices after which a thread looks at the clock, if no new table does it.
   static constexpr std::uint32_t kChoicesPerLook = 65'536;
-
-  std::uint32_t choose_of_all(BalanceAlgorithm algorithm, const void* key, std::size_t size) {
-    switch (algorithm) {
-      case BalanceAlgorithm::kRoundRobin:
-        return caller_.round_robin();
-      case BalanceAlgorithm::kLeastLoaded:
-        return caller_.least_loaded();
-      case BalanceAlgorithm::kLatency:
-        return caller_.latency();
-      case BalanceAlgorithm::kAdaptive:
-        return caller_.adaptive();
-      case BalanceAlgorithm::kConsistentHash:
-        return caller_.consistent_hash(*table_, key, size);
-    }
-    return 0;
-  }
-  void end(std::size_t node) {
-    if (!caller_.end(node)) source_.results().give_back(node);
-    publish_near_requests();
-  }
-  // A store to the thread's own memory, which the others read when they refresh().
-  void publish_near_requests() {
-    near_requests_.store(caller_.near_requests(), std::memory_order_relaxed);
-  }
 
   void keep_fresh() {
     if (!caller_.is_fresh() || !caller_.has_version(table_->version()) || --choices_left_ == 0)
@@ -141,18 +140,19 @@ class alignas(kCacheLineBytes) BalanceThread {
     std::atomic<std::uint64_t>& decisions = decisions_[static_cast<std::size_t>(algorithm)];
     decisions.store(decisions.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   }
+  // Does the source's maintenance, and follows it to a newer file. Returns the time.
+  Nanos look();
   void refresh();
-  void forget_lost(Nanos now);
 
   BalanceSource& source_;
   const BalanceTable* table_;
   std::uint32_t choices_left_ = kChoicesPerLook;
   std::array<std::atomic<std::uint64_t>, kBalanceAlgorithms> decisions_{};
-  std::atomic<std::uint32_t> near_requests_{0};
-  std::atomic<std::int64_t> refreshed_at_{0};
-  Nanos forgot_at_;
-  std::array<std::uint64_t, kNodesMax> latency_before_{};
   BalanceCaller caller_;
+  const BalanceTable* adopted_ = nullptr;  // the table that `caller_` has copied
+  std::uint64_t looked_version_ = 0;
+  ServiceCaller services_;
+  std::vector<ServiceTargets::Target> targets_;
 };
 
 }  // namespace ringroad::client

@@ -9,8 +9,11 @@
 #include <atomic>
 #include <bit>
 #include <cstring>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <string>
+#include <vector>
 
 #include "dataplane/client/balance_source.h"
 #include "dataplane/client/config_file.h"
@@ -23,10 +26,13 @@ using namespace ringroad::client;
 using ringroad::BalanceAlgorithm;
 using ringroad::BalanceCaller;
 using ringroad::BalanceFilter;
+using ringroad::ChosenInstance;
 using ringroad::kBalanceAlgorithms;
 using ringroad::kNodesMax;
-using ringroad::kServiceNameMax;
-using ringroad::kServicesMax;
+using ringroad::ServiceCaller;
+using ringroad::ServiceRef;
+
+static_assert(LOAD_BALANCER_INSTANCE_TYPE == ringroad::kServiceMessageTypes);
 
 namespace {
 
@@ -112,100 +118,221 @@ static_assert(kSelectors.size() == kBalanceAlgorithms);
   return kSelectors[static_cast<std::size_t>(algorithm)](*thread, key, size);
 }
 
+// A request whose arguments are right.
+struct Request {
+  BalanceAlgorithm algorithm{};
+  BalanceFilter filter;  // of nodes
+  ServiceRef service;    // all zeros: among the cluster's nodes
+  const std::byte* keys = nullptr;
+  std::size_t key_size = 0;
+
+  const std::byte* key(std::uint32_t choice) const { return keys + choice * key_size; }
+};
+
+dist_net_error_t no_such_service(std::string_view name) {
+  return fail(DIST_NET_NO_SUCH_NODE, "no node has the service " + std::string{name});
+}
+
+// The nodes that take the request's work, and those on a side of the network with a quorum.
+std::pair<std::uint64_t, std::uint64_t> usable_nodes(BalanceThread& thread, ServiceRef service) {
+  if (service.word == 0)
+    return {thread.caller().nodes().usable, thread.caller().nodes().with_quorum};
+  std::uint64_t usable = 0, with_quorum = 0;
+  thread.services().for_each_group(service, [&](const ServiceCaller::Group& group) {
+    with_quorum = group.caller.nodes().with_quorum;
+    ringroad::for_each_member(group.caller.nodes().usable, [&](std::size_t member) {
+      usable |= LOAD_BALANCER_NODE(group.head.node_of(member));
+    });
+  });
+  return {usable, with_quorum};
+}
+
+dist_net_error_t no_instance_left(BalanceThread& thread, const Request& request, const char* name) {
+  const std::uint64_t usable = usable_nodes(thread, request.service).first;
+  if ((usable & request.filter.among) != 0 && request.filter.outstanding_max != 0) {
+    return fail(DIST_NET_WOULD_BLOCK, "each instance has outstanding_max requests of this thread");
+  }
+  const char* const cause = usable == 0 ? " has no instance on a node that takes work"
+                                        : " has no healthy instance on the nodes asked for";
+  return fail(DIST_NET_NOT_CONNECTED,
+              "the service " + std::string{name} + cause + "; next: ringroad lb show " + name);
+}
+
 // Leaves the nodes of sides without a quorum out.
-dist_net_error_t require_quorum(const ringroad::BalanceNodes& table, BalanceFilter& filter) {
-  if ((table.with_quorum & table.usable & filter.among) == 0) {
+dist_net_error_t require_quorum(BalanceThread& thread, Request& request) {
+  const auto [usable, with_quorum] = usable_nodes(thread, request.service);
+  if ((with_quorum & usable & request.filter.among) == 0) {
     return fail(
         DIST_NET_NO_CONSENSUS,
-        table.with_quorum == 0
+        with_quorum == 0
             ? "no majority of the voters is in reach; next: ringroad cluster partitions"
             : "none of the nodes asked for is healthy and reaches a majority of the voters; next: "
               "ringroad lb show");
   }
-  filter.among &= table.with_quorum;
+  request.filter.among &= with_quorum;
   return DIST_NET_SUCCESS;
 }
 
-dist_net_error_t read_request(const load_balancer_request_t* request, BalanceThread& thread,
-                              BalanceFilter& filter) {
-  if (request == nullptr) return fail(DIST_NET_INVALID_ARGUMENT, "the request is NULL");
-  if (request->algorithm < 0 || request->algorithm >= static_cast<int>(kBalanceAlgorithms)) {
-    return no_algorithm(request->algorithm);
+dist_net_error_t read_request(const load_balancer_request_t* given, BalanceThread& thread,
+                              Request& request) {
+  if (given == nullptr) return fail(DIST_NET_INVALID_ARGUMENT, "the request is NULL");
+  if (given->algorithm < 0 || given->algorithm >= static_cast<int>(kBalanceAlgorithms)) {
+    return no_algorithm(given->algorithm);
   }
-  if ((request->flags & ~LOAD_BALANCER_NEEDS_CONSENSUS) != 0) {
+  if ((given->flags & ~LOAD_BALANCER_NEEDS_CONSENSUS) != 0) {
     return fail(DIST_NET_INVALID_ARGUMENT, "flags: unknown ones are set");
   }
-  filter.outstanding_max = request->outstanding_max;
-  if (request->among != 0) filter.among = request->among;
-  filter.among &= ~request->except;
-  if (request->weights != nullptr) {
+  request.algorithm = static_cast<BalanceAlgorithm>(given->algorithm);
+  request.keys = static_cast<const std::byte*>(given->session_keys);
+  request.key_size = request.keys == nullptr ? 0 : given->key_len;
+  BalanceFilter& filter = request.filter;
+  filter.outstanding_max = given->outstanding_max;
+  if (given->among != 0) filter.among = given->among;
+  filter.among &= ~given->except;
+  if (given->weights != nullptr) {
     const auto is_wrong = [](float weight) { return !(weight > 0 && weight < 1e9f); };
-    if (std::any_of(request->weights, request->weights + kNodesMax, is_wrong)) {
+    if (std::any_of(given->weights, given->weights + kNodesMax, is_wrong)) {
       return fail(DIST_NET_INVALID_ARGUMENT, "weights: each of the 64 is above 0");
     }
-    filter.weights = request->weights;
+    filter.weights = given->weights;
   }
-  if (request->service != nullptr) {
-    const std::uint64_t nodes =
-        balance_source.load(std::memory_order_acquire)->find_service(request->service);
-    if (nodes == 0) {
-      return fail(DIST_NET_NO_SUCH_NODE,
-                  "no node has the service " + std::string{request->service});
-    }
-    filter.among &= nodes;
+  if (given->service != nullptr) {
+    request.service = thread.services().find(given->service);
+    if (request.service.word == 0) return no_such_service(given->service);
   }
-  const bool needs_quorum = (request->flags & LOAD_BALANCER_NEEDS_CONSENSUS) != 0;
-  return needs_quorum ? require_quorum(thread.caller().nodes(), filter) : DIST_NET_SUCCESS;
+  const bool needs_quorum = (given->flags & LOAD_BALANCER_NEEDS_CONSENSUS) != 0;
+  return needs_quorum ? require_quorum(thread, request) : DIST_NET_SUCCESS;
 }
 
-// A service that this process sends to, with its nodes by the table of that version.
+// Calls use(thread), if the thread can balance. A service's first use allocates, and so may throw.
+template <typename Use>
+void with_thread(Use use) {
+  BalanceThread* const thread = this_balance_thread();
+  if (thread == nullptr) return;
+  [[maybe_unused]] const dist_net_error_t error = guarded([&] {
+    use(*thread);
+    return DIST_NET_SUCCESS;
+  });
+}
+
+// Calls take(instance) for up to `count` choices, with the error recorded if there are fewer.
+template <typename Take>
+void choose_instances(BalanceThread& thread, const Request& request, const char* name,
+                      std::uint32_t count, Take take) {
+  for (std::uint32_t i = 0; i < count; ++i) {
+    const ChosenInstance chosen = thread.choose(request.service, request.algorithm, request.filter,
+                                                request.key(i), request.key_size);
+    if (chosen.node == 0) {
+      no_instance_left(thread, request, name);
+      return;
+    }
+    take(chosen);
+  }
+}
+
+ChosenInstance chosen_of(const load_balancer_instance_t* instance) {
+  if (instance == nullptr) return {};
+  return {.node = instance->node,
+          .type = instance->message_type,
+          .place = static_cast<std::uint32_t>(instance->reserved[0]),
+          .key = instance->reserved[1]};
+}
+
+// `head`: the pool is a group of instances.
+void explain_pool(const BalanceCaller& caller, const ringroad::GroupHead* head,
+                  BalanceAlgorithm algorithm, std::uint64_t among, TextWriter& explanation) {
+  const ringroad::BalancePool& table = caller.nodes();
+  const std::uint64_t chosen_from = algorithm == BalanceAlgorithm::kConsistentHash
+                                        ? caller.available(among)
+                                        : caller.candidates(among) | (table.spill & among);
+  explanation.add("table %llu; among the %s marked *\n",
+                  static_cast<unsigned long long>(table.version),
+                  head != nullptr ? "instances" : "nodes");
+  explanation.add("  NODE  SHARE  REQUESTS  LOAD  LATENCY ms  EXPECTED ms%s\n",
+                  head != nullptr ? "  MESSAGE TYPE" : "");
+  ringroad::for_each_member(table.known, [&](std::size_t member) {
+    explanation.add("%c %4zu  %5.2f  %8u  %4.2f  %10.3f  %11.3f",
+                    (chosen_from >> member & 1) != 0 ? '*' : ' ',
+                    head != nullptr ? head->node_of(member) : member + 1,
+                    static_cast<double>(table.rows[member].share), caller.outstanding(member),
+                    static_cast<double>(table.rows[member].load),
+                    static_cast<double>(caller.latency_cost(member)) / 1e6,
+                    static_cast<double>(caller.expected_ns(member)) / 1e6);
+    if (head != nullptr) explanation.add("  %12u", head->type_of(member));
+    explanation.add("\n");
+  });
+  explanation.add("model: error %.2f (without it %.2f)%s; weights",
+                  static_cast<double>(table.model_error),
+                  static_cast<double>(table.error_without_model),
+                  table.uses_model != 0 ? "" : ", not in use: adaptive works as least loaded");
+  for (const float weight : table.model_weights) {
+    explanation.add(" %.3f", static_cast<double>(weight));
+  }
+  explanation.add("\n");
+}
+
+// A service that this process sends to.
 struct NamedService {
   std::string name;
-  std::atomic<std::uint64_t> version{0}, nodes{0};
+  std::uint64_t hash;
 };
+// More than can be registered at a time, since names come and go.
+constexpr std::uint32_t kNamedServicesMax = 65'536;
 // Never freed, likewise.
-std::array<std::atomic<NamedService*>, kServicesMax> named_services{};
+std::array<std::atomic<const NamedService*>, kNamedServicesMax> named_services{};
 
 dist_net_error_t name_service(const char* name, raft_node_id_t& destination) {
-  if (name == nullptr || name[0] == '\0' || ::strnlen(name, kServiceNameMax) == kServiceNameMax) {
+  using ringroad::kServiceWordBytes;
+  if (name == nullptr || name[0] == '\0' ||
+      ::strnlen(name, kServiceWordBytes) == kServiceWordBytes) {
     return fail(DIST_NET_INVALID_ARGUMENT, "service: a name has 1 to 55 bytes");
   }
   static std::mutex mutex;
+  static auto& indices = *new std::map<std::string_view, std::uint32_t>;
   const std::scoped_lock lock{mutex};
-  for (std::uint32_t i = 0; i < kServicesMax; ++i) {
-    NamedService* service = named_services[i].load(std::memory_order_relaxed);
-    if (service == nullptr) {
-      service = new NamedService{.name = name};
-      named_services[i].store(service, std::memory_order_release);
+  auto found = indices.find(name);
+  if (found == indices.end()) {
+    const auto index = static_cast<std::uint32_t>(indices.size());
+    if (index == kNamedServicesMax) {
+      return fail(DIST_NET_LIMIT_REACHED, "a program names at most 65,536 services");
     }
-    if (service->name != name) continue;
-    destination = kServiceFirst + i;
-    return DIST_NET_SUCCESS;
+    const auto* const service = new NamedService{name, ringroad::hash_name(name)};
+    named_services[index].store(service, std::memory_order_release);
+    found = indices.emplace(service->name, index).first;
   }
-  return fail(DIST_NET_LIMIT_REACHED, "a program sends to at most 64 services");
+  destination = kServiceFirst + found->second;
+  return DIST_NET_SUCCESS;
 }
 
 }  // namespace
 
-std::uint64_t ringroad::client::nodes_of_service(raft_node_id_t destination) {
+ServiceTargets ringroad::client::targets_of_service(raft_node_id_t destination,
+                                                    std::uint32_t type) {
   const std::uint32_t index = destination - kServiceFirst;  // huge for a destination below
-  NamedService* const service =
-      index < kServicesMax ? named_services[index].load(std::memory_order_acquire) : nullptr;
-  if (service == nullptr) {
+  const NamedService* const named =
+      index < kNamedServicesMax ? named_services[index].load(std::memory_order_acquire) : nullptr;
+  ServiceTargets found;
+  if (named == nullptr) {
     fail(DIST_NET_NO_SUCH_NODE);
-    return 0;
+    return found;
   }
-  BalanceThread* const thread = this_balance_thread();
-  if (thread == nullptr) return 0;
-  const std::uint64_t version = thread->caller().nodes().version;
-  if (service->version.load(std::memory_order_acquire) != version) {
-    const BalanceSource* const source = balance_source.load(std::memory_order_acquire);
-    service->nodes.store(source->find_service(service->name.c_str()), std::memory_order_relaxed);
-    service->version.store(version, std::memory_order_release);
-  }
-  const std::uint64_t nodes = service->nodes.load(std::memory_order_relaxed);
-  if (nodes == 0) fail(DIST_NET_NO_SUCH_NODE, "no node has the service " + service->name);
-  return nodes;
+  with_thread([&](BalanceThread& thread) {
+    std::vector<ServiceTargets::Target>& targets = thread.targets();
+    targets.clear();
+    ServiceCaller& services = thread.services();
+    const ServiceRef service = services.find(named->name, named->hash);
+    if (service.word != 0) {
+      services.note_message(service);
+      services.for_each_group(service, [&](const ServiceCaller::Group& group) {
+        for_each_member(group.caller.nodes().known, [&](std::size_t member) {
+          targets.push_back({group.head.node_of(member), group.head.type_for(member, type)});
+        });
+      });
+    }
+    if (targets.empty()) no_such_service(named->name);
+    found = {service.word, targets};
+  });
+  return found;
 }
 
 extern "C" {
@@ -243,42 +370,82 @@ raft_node_id_t load_balancer_select_node(int algorithm, const void* session_key,
 void load_balancer_update_node_metrics(raft_node_id_t node_id, float cpu_usage, float memory_usage,
                                        float network_usage, uint32_t queue_depth,
                                        uint64_t /*messages_per_second*/) {
-  BalanceThread* thread = this_balance_thread();
-  if (thread == nullptr || !is_node(node_id)) return;
   const float load = ringroad::combined_load(cpu_usage, memory_usage, network_usage, queue_depth);
-  thread->hear(node_id - 1, queue_depth, load);
+  with_thread([&](BalanceThread& thread) {
+    if (is_node(node_id)) thread.hear(node_id - 1, queue_depth, load);
+  });
 }
 
 void load_balancer_report_request_result(raft_node_id_t node_id, bool success,
                                          uint64_t response_time_ns) {
-  BalanceThread* thread = this_balance_thread();
-  if (thread == nullptr || !is_node(node_id)) return;
-  thread->report(node_id - 1, success, response_time_ns);
+  with_thread([&](BalanceThread& thread) {
+    if (is_node(node_id)) thread.report(node_id - 1, success, response_time_ns);
+  });
 }
 
 void load_balancer_take_back(raft_node_id_t node_id) {
-  BalanceThread* thread = this_balance_thread();
-  if (thread != nullptr && is_node(node_id)) thread->take_back(node_id - 1);
+  with_thread([&](BalanceThread& thread) {
+    if (is_node(node_id)) thread.take_back(node_id - 1);
+  });
 }
 
 uint32_t load_balancer_select(const load_balancer_request_t* request, raft_node_id_t* nodes,
                               uint32_t count) {
-  BalanceThread* thread = this_balance_thread();
-  BalanceFilter filter;
-  if (thread == nullptr || read_request(request, *thread, filter) != DIST_NET_SUCCESS) return 0;
-  const auto algorithm = static_cast<BalanceAlgorithm>(request->algorithm);
-  const auto* key = static_cast<const std::byte*>(request->session_keys);
-  const std::size_t size = key == nullptr ? 0 : request->key_len;
-  for (std::uint32_t i = 0; i < count; ++i) {
-    const std::uint32_t node =
-        thread->choose(algorithm, filter, size == 0 ? key : key + i * size, size);
-    if (node == 0) {
-      no_node_left(thread->caller(), filter);
-      return i;
+  std::uint32_t done = 0;
+  with_thread([&](BalanceThread& thread) {
+    Request read;
+    if (read_request(request, thread, read) != DIST_NET_SUCCESS) return;
+    if (request->service != nullptr) {
+      return choose_instances(thread, read, request->service, count,
+                              [&](const ChosenInstance& chosen) {
+                                thread.services().remember(read.service, chosen);
+                                nodes[done++] = chosen.node;
+                              });
     }
-    nodes[i] = node;
-  }
-  return count;
+    for (; done < count; ++done) {
+      const std::uint32_t node =
+          thread.choose(read.algorithm, read.filter, read.key(done), read.key_size);
+      if (node == 0) {
+        no_node_left(thread.caller(), read.filter);
+        return;
+      }
+      nodes[done] = node;
+    }
+  });
+  return done;
+}
+
+uint32_t load_balancer_select_instances(const load_balancer_request_t* request,
+                                        load_balancer_instance_t* instances, uint32_t count) {
+  std::uint32_t done = 0;
+  with_thread([&](BalanceThread& thread) {
+    if (request != nullptr && request->service == nullptr) {
+      fail(DIST_NET_INVALID_ARGUMENT, "service: it is NULL, and only services have instances");
+      return;
+    }
+    Request read;
+    if (read_request(request, thread, read) != DIST_NET_SUCCESS) return;
+    choose_instances(thread, read, request->service, count, [&](const ChosenInstance& chosen) {
+      instances[done++] = {chosen.node, chosen.type, {chosen.place, chosen.key}};
+    });
+  });
+  return done;
+}
+
+void load_balancer_report_instance_result(const load_balancer_instance_t* instance, bool success,
+                                          uint64_t response_time_ns) {
+  with_thread([&](BalanceThread& thread) {
+    thread.report(chosen_of(instance), success, response_time_ns);
+  });
+}
+
+void load_balancer_take_instance_back(const load_balancer_instance_t* instance) {
+  with_thread([&](BalanceThread& thread) { thread.take_back(chosen_of(instance)); });
+}
+
+void load_balancer_update_instance_queue(const load_balancer_instance_t* instance,
+                                         uint32_t queue_depth) {
+  with_thread([&](BalanceThread& thread) { thread.hear(chosen_of(instance), queue_depth); });
 }
 
 raft_node_id_t load_balancer_service(const char* service) {
@@ -289,38 +456,20 @@ raft_node_id_t load_balancer_service(const char* service) {
 }
 
 size_t load_balancer_explain(const load_balancer_request_t* request, char* text, size_t size) {
-  BalanceThread* thread = this_balance_thread();
-  BalanceFilter filter;
   TextWriter explanation{text, text == nullptr ? 0 : size};
-  if (thread == nullptr || read_request(request, *thread, filter) != DIST_NET_SUCCESS) {
-    explanation.add("%s\n", dist_net_last_error());
-    return explanation.length();
-  }
-  const BalanceCaller& caller = thread->caller();
-  const ringroad::BalanceNodes& table = caller.nodes();
-  const bool is_hash = request->algorithm == LOAD_BALANCER_CONSISTENT_HASH;
-  const std::uint64_t chosen_from =
-      is_hash ? caller.hash_candidates(filter.among) : caller.candidates(filter.among);
-  explanation.add("table %llu; among the nodes marked *\n",
-                  static_cast<unsigned long long>(table.version));
-  explanation.add("  NODE  SHARE  REQUESTS  LOAD  LATENCY ms  EXPECTED ms\n");
-  for (std::uint64_t left = table.known; left != 0; left &= left - 1) {
-    const auto node = static_cast<std::size_t>(std::countr_zero(left));
-    explanation.add("%c %4zu  %5.2f  %8u  %4.2f  %10.3f  %11.3f\n",
-                    (chosen_from >> node & 1) != 0 ? '*' : ' ', node + 1,
-                    static_cast<double>(table.nodes[node].share), caller.outstanding(node),
-                    static_cast<double>(table.nodes[node].load),
-                    static_cast<double>(caller.latency_cost(node)) / 1e6,
-                    static_cast<double>(caller.expected_ns(node)) / 1e6);
-  }
-  explanation.add("model: error %.2f (without it %.2f)%s; weights",
-                  static_cast<double>(table.model_error),
-                  static_cast<double>(table.error_without_model),
-                  table.uses_model != 0 ? "" : ", not in use: adaptive works as least loaded");
-  for (const float weight : table.model_weights) {
-    explanation.add(" %.3f", static_cast<double>(weight));
-  }
-  explanation.add("\n");
+  with_thread([&](BalanceThread& thread) {
+    Request read;
+    if (read_request(request, thread, read) != DIST_NET_SUCCESS) return;
+    if (request->service == nullptr) {
+      return explain_pool(thread.caller(), nullptr, read.algorithm, read.filter.among, explanation);
+    }
+    thread.services().for_each_group(read.service, [&](const ServiceCaller::Group& group) {
+      const std::uint64_t among =
+          group.head.members_on(group.caller.nodes().known, read.filter.among);
+      explain_pool(group.caller, &group.head, read.algorithm, among, explanation);
+    });
+  });
+  if (explanation.length() == 0) explanation.add("%s\n", dist_net_last_error());
   return explanation.length();
 }
 

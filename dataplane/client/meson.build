@@ -33,8 +33,9 @@ runtime_arguments = is_instrumented ? [] : ['-static-libstdc++']
 
 # Hidden visibility, the functions of the installed headers and nothing else. What it shares with
 # the dataplane is compiled in, so that it needs no Abseil.
-client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket.cc',
-  '../host/socket_path.cc', '../system/open_file.cc', '../system/unix_socket.cc',
+client = shared_library('ringroad', '../core/balance_choice.cc', '../core/service_choice.cc',
+  '../host/socket.cc', '../host/socket_path.cc', '../system/open_file.cc',
+  '../system/unix_socket.cc',
   '../../consensus/machine/answer.cc', '../../consensus/machine/request.cc',
   link_whole: [agent_lib, client_lib, client_json_lib, service_lib],
   include_directories: root_inc, dependencies: [base_dep, threads_dep],

@@ -65,7 +65,8 @@ DIST_NET_API int service_discovery_deregister_service(const char* service_type,
 
 /* Each service has a message type that no other service of the cluster has, for as long as it is
  * registered. Bind it with dist_net_bind(). These types are from here on, one for each service:
- * don't choose one of them for anything else. */
+ * don't choose one of them for anything else. load_balancer.h chooses among the services of one
+ * type, and gives a message the type of the chosen one. */
 #define SERVICE_DISCOVERY_TYPE_FIRST 0xfff00000u
 /* That of a service on this node. 0: it is not registered. */
 DIST_NET_API uint32_t service_discovery_get_message_type(const char* service_type,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 
 #include "dataplane/client/dist_net.h"
 
@@ -11,8 +12,17 @@ namespace ringroad::client {
 inline constexpr raft_node_id_t kServiceFirst = 0x1'0000;
 static_assert(kServiceFirst > DIST_NET_BROADCAST);
 
-// The nodes that have the service by now (bit n: node n + 1). 0, and the error is recorded: there
-// are none, or it is no such destination.
-std::uint64_t nodes_of_service(raft_node_id_t destination);
+// Where a message to a service may go. The dataplane chooses one of these.
+struct ServiceTargets {
+  struct Target {
+    std::uint32_t node, type;
+  };
+  std::uint32_t service = 0;  // a ServiceRef
+  // One for each instance. Valid until the thread's next call.
+  std::span<const Target> targets = {};
+};
+
+// Without targets, the error is recorded: there is no instance, or it is no such destination.
+ServiceTargets targets_of_service(raft_node_id_t destination, std::uint32_t type);
 
 }  // namespace ringroad::client

@@ -170,18 +170,22 @@ dist_net_error_t TransmitHalf::would_block(const dist_net_error_details_t& refus
 
 // The nodes of the service that would take it now. The dataplane chooses one of them.
 dist_net_error_t TransmitHalf::find_service(const dist_net_outgoing_t& message, Route& route) {
-  const std::uint64_t nodes = nodes_of_service(message.node);
-  if (nodes == 0) return dist_net_error_details().error;
+  const auto [service, targets] = targets_of_service(message.node, message.type);
+  if (targets.empty()) return dist_net_error_details().error;
   dist_net_error_details_t told = kNoLink, refusal{};
-  for (std::uint64_t left = nodes; left != 0; left &= left - 1) {
-    const auto node = static_cast<std::uint32_t>(std::countr_zero(left)) + 1;
-    if (!is_known(node)) continue;
-    if (may_send(node, message, route.room, refusal)) {
-      route.peers |= left & -left;
+  dist_net_outgoing_t to_instance = message;
+  for (const auto [node, type] : targets) {
+    const std::uint64_t bit = std::uint64_t{1} << (node - 1);
+    if ((route.peers & bit) != 0 || !is_known(node)) continue;
+    to_instance.type = type;
+    if (may_send(node, to_instance, route.room, refusal)) {
+      if ((route.peers & (bit - 1)) == 0) route.type = type;
+      route.peers |= bit;
     } else {
       keep_weightier(told, refusal);
     }
   }
+  route.service = service;
   route.is_to_service = true;
   return route.peers != 0 ? DIST_NET_SUCCESS : would_block(told);
 }

@@ -422,13 +422,17 @@ void TransmitHalf::write(dist_net_outgoing_t& message, const Route& route, std::
   }
   if (route.is_to_service && unchosen_++ == 0) unchosen_from_ = tail_;
   if (!is_to_node) masks_[tail_ % host::kTransmitRing] = route.peers;
+  if (route.is_to_service) {
+    const std::uint32_t services = host::transmit_services(attachment_.offer().geometry);
+    attachment_.at<std::uint32_t>(services)[tail_ % host::kTransmitRing] = route.service;
+  }
   const bool is_broadcast = !is_to_node && !route.is_to_service;
   if (is_broadcast) note_accepted_nodes(route.peers);
   const std::uint8_t each = is_broadcast ? host::kTransmitEachOutcome : std::uint8_t{0};
   ring_[tail_ % host::kTransmitRing] = {
       .offset = offset,
       .length = length,
-      .type = message.type,
+      .type = route.is_to_service ? route.type : message.type,
       .token = index,
       .to = is_broadcast          ? host::kToPeers
             : route.is_to_service ? host::kToOneOf

@@ -108,7 +108,9 @@ class TransmitHalf {
     std::uint64_t peers = 0;
     std::uint32_t units = 1;
     bool is_to_service = false;  // to one of the peers
-    host::Quota room{};          // what a single node may still get, with this message
+    // Then its ServiceRef, and the type that it has at the first of the peers.
+    std::uint32_t service = 0, type = 0;
+    host::Quota room{};  // what a single node may still get, with this message
   };
   // Beside the program's flags of a record: its message goes to one node of `asked_`'s peers.
   static constexpr std::uint8_t kToService = 0x80;

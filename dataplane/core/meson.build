@@ -2,7 +2,7 @@ core_sources = files(
   'aead_seal.cc', 'balance_choice.cc', 'congestion.cc', 'consensus_metrics.cc', 'frame_codec.cc',
   'frame_seal.cc', 'link.cc', 'link_controls.cc', 'link_metrics.cc', 'link_path.cc',
   'link_receive.cc', 'link_send.cc', 'link_session.cc', 'link_slots.cc', 'link_trace.cc',
-  'link_window.cc', 'received_packets.cc')
+  'link_window.cc', 'received_packets.cc', 'service_choice.cc')
 core_lib = static_library('ringroad_core', core_sources,
   cpp_args: fast_path_arguments,
   override_options: hot_options, dependencies: [base_dep])

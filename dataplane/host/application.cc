@@ -181,7 +181,9 @@ bool Application::take(Descriptor& descriptor, Sender& sender) {
     return true;
   }
   if (descriptor.to == kToOneOf) {
-    descriptor.to = choose_node(descriptor, sender);
+    const NodeChooser::Choice choice = choose_node(descriptor, sender);
+    descriptor.to = choice.node;
+    if (choice.node != 0) descriptor.type = choice.type;
     descriptor.flags |= kChosen;
     if (descriptor.to == 0) {
       refuse(descriptor, SendResult::kNotConnected);
@@ -229,22 +231,26 @@ void Application::take_broadcast(const Descriptor& descriptor, Sender& sender) {
   }
 }
 
-// One with a link, and with room now, if there is one. 0: none has a link, or shall get work.
-std::uint16_t Application::choose_node(const Descriptor& descriptor, const Sender& sender) const {
+// An instance with a link, and with room now, if there is one. Node 0: none has a link, or shall
+// get work.
+NodeChooser::Choice Application::choose_node(const Descriptor& descriptor,
+                                             const Sender& sender) const {
+  if (config_.chooser == nullptr) return {};
   const auto priority = static_cast<std::uint8_t>(descriptor.priority % kPriorities);
   const std::uint64_t own = std::uint64_t{1} << (config_.self.value - 1);
-  std::uint64_t linked = 0, with_room = 0;
-  for (std::uint64_t left = descriptor.peers & (known_peers_ | own); left != 0; left &= left - 1) {
+  std::uint64_t linked = descriptor.peers & own;
+  for (std::uint64_t left = descriptor.peers & known_peers_; left != 0; left &= left - 1) {
     const auto node = static_cast<std::uint16_t>(std::countr_zero(left) + 1);
-    if (node != config_.self.value && !sender.is_connected(NodeId{node})) continue;
-    linked |= left & -left;
-    const ParkingQueue& queue = queues_[queue_index(node, priority)];
-    const bool has_room = queue.first == kNoUnit && !has_backlog(node, priority, descriptor.type);
-    if (has_room) with_room |= left & -left;
+    if (sender.is_connected(NodeId{node})) linked |= left & -left;
   }
-  return config_.chooser == nullptr
-             ? 0
-             : config_.chooser->choose(with_room != 0 ? with_room : linked, config_.home);
+  const auto has_room = [&](const NodeChooser::Choice& choice) {
+    const auto [node, type] = choice;
+    return queues_[queue_index(node, priority)].first == kNoUnit &&
+           !has_backlog(node, priority, type);
+  };
+  const auto* const services = segment_.at<std::uint32_t>(transmit_services(geometry_));
+  const ServiceRef service{word_once<std::uint32_t>(&services[transmit_head_ % kTransmitRing])};
+  return config_.chooser->choose({service, linked, descriptor.type}, config_.home, has_room);
 }
 
 std::uint16_t Application::new_unit(const Descriptor& descriptor) {

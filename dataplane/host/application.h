@@ -187,7 +187,7 @@ class Application final : public Endpoint, public RingReader {
   Descriptor read_descriptor() const;
   bool take(Descriptor& descriptor, Sender& sender);
   void take_broadcast(const Descriptor& descriptor, Sender& sender);
-  std::uint16_t choose_node(const Descriptor& descriptor, const Sender& sender) const;
+  NodeChooser::Choice choose_node(const Descriptor& descriptor, const Sender& sender) const;
   bool is_well_formed(const Descriptor& descriptor) const;
   bool has_completion_room(std::uint32_t units) const;
   void offer_or_park(std::uint16_t index, Sender& sender);

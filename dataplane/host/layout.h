@@ -4,6 +4,7 @@
 //   offset 0        ChannelControl: indices, sleep flags, advisory states
 //   then            transmit descriptors   application -> dataplane
 //                   masks of nodes         application -> dataplane (one beside each; see kToOneOf)
+//                   services               application -> dataplane (likewise)
 //                   completions            dataplane -> application
 //                   receive descriptors    dataplane -> application
 //                   returns                application -> dataplane (slots of read messages)
@@ -49,8 +50,9 @@ static_assert(sizeof(TransmitDescriptor) == 16);
 // To all the nodes of a mask (bit n stands for node n + 1), which lies at the descriptor's place in
 // the ring of masks.
 inline constexpr std::uint8_t kToPeers = 0xff;
-// To one of them, which the dataplane chooses. The dataplane reduces the mask to its choice before
-// it publishes a head beyond the descriptor.
+// To an instance of a service on one of them, which the dataplane chooses. The ServiceRef lies at
+// the same place in the ring of services. The dataplane reduces the mask to its choice before it
+// publishes a head beyond the descriptor.
 inline constexpr std::uint8_t kToOneOf = 0xfe;
 static_assert(kNodesMax < kToOneOf);
 
@@ -254,6 +256,11 @@ constexpr std::uint32_t transmit_masks(const ChannelGeometry& geometry) {
          kTransmitRing * static_cast<std::uint32_t>(sizeof(TransmitDescriptor));
 }
 
+constexpr std::uint32_t transmit_services(const ChannelGeometry& geometry) {
+  return transmit_masks(geometry) +
+         kTransmitRing * static_cast<std::uint32_t>(sizeof(std::uint64_t));
+}
+
 constexpr std::uint32_t round_up(std::uint32_t value, std::uint32_t to) {
   return (value + to - 1) / to * to;
 }
@@ -268,7 +275,7 @@ constexpr ChannelGeometry channel_geometry(std::uint32_t arena_bytes,
   ChannelGeometry g{};
   g.transmit_ring = round_up(sizeof(ChannelControl), kPage);
   g.completion_ring =
-      transmit_masks(g) + kTransmitRing * static_cast<std::uint32_t>(sizeof(std::uint64_t));
+      transmit_services(g) + kTransmitRing * static_cast<std::uint32_t>(sizeof(std::uint32_t));
   g.receive_ring =
       g.completion_ring + kCompletionRing * static_cast<std::uint32_t>(sizeof(Completion));
   g.return_ring =

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "dataplane/base/balance_table.h"
+#include "dataplane/base/instance_table.h"
 #include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::host {
@@ -76,6 +76,6 @@ class TableView {
   std::vector<const Table*> old_;  // other threads may still read them
 };
 
-using BalanceView = TableView<BalanceTable>;
+using BalanceView = TableView<BalanceFile>;
 
 }  // namespace ringroad::host

@@ -7,7 +7,6 @@ subdir('link')
 subdir('consensus')
 subdir('byzantine')
 subdir('gossip')
-subdir('balance')
 subdir('streams')
 subdir('histories')
 subdir('lifecycle')
@@ -19,7 +18,7 @@ direct_sim = [consensus_programs['consensus_sim'], '--mode', 'direct', '--from',
 gossip_sizes = ['--nodes', '2', '4', '8', '16', '32', '64']
 lossy_gossip = [gossip_sim, '--loss', '5', '--seeds', '1']
 sim_runs = {
-  'balance_sim': [balance_sim, '--servers', '5', '--seeds', '1'],
+  'balance_sim': [balance_sim, '--servers', '5', '--seeds', '1', '--services', '30'],
   'byzantine_liars': [byzantine_liars],
   'consensus_sim_direct': direct_sim + ['--seeds', '40'],
   'consensus_sim_links': [consensus_programs['consensus_sim'], '--seeds', '10'],
@@ -35,7 +34,8 @@ sim_runs = {
 }
 # The suite long has enough seeds to meet every fault, and to find every planted bug.
 long_runs = is_sanitized ? {} : {
-  'balance_sim_long': [balance_sim, '--servers', '5', '16', '64', '--seeds', '1'],
+  'balance_sim_long': [balance_sim, '--servers', '5', '16', '64', '--seeds', '1',
+                       '--services', '100'],
   'byzantine_liars_long': [byzantine_liars, '--mixes', '60'],
   'byzantine_planted_bugs': [byzantine_planted_bugs],
   'consensus_sim_direct_long': direct_sim + ['--seeds', '2000', '--every-fault', '--every-pair'],

@@ -50,6 +50,7 @@ MAY_INCLUDE = {
                                          "dataplane/node/node_report.h"],
     # It encodes what it asks of the replicated state.
     "dataplane/client": SYSTEM + ["dataplane/core/balance_choice.h",
+                                  "dataplane/core/service_choice.h",
                                   "dataplane/core/local_service.h", "dataplane/core/message.h",
                                   "dataplane/host", "consensus/agent", "consensus/client",
                                   "consensus/machine", "consensus/service"],

@@ -137,10 +137,10 @@ unit_programs = {
     },
   },
   'control_simulations': {
-    'dependencies': [control_core_dep, core_dep],
+    'dependencies': [balanced_cluster_dep],
     'gtest': gtest_sim_dep,
     'tests': {
-      'control-simulations': ['control', ['balance', 'partition']],
+      'control-simulations': ['control', ['balance', 'partition', 'service_balance']],
     },
   },
   'control_cluster': {

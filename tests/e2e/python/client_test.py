@@ -156,6 +156,7 @@ def test_structs_have_the_fields_of_the_headers(_: harness.Scene) -> None:
             ("dist_agent", "dist_agent_follow_t", library.AgentFollow),
             ("dist_agent", "dist_agent_stream_info_t", library.AgentStreamInfo),
             ("load_balancer", "load_balancer_request_t", library.BalancerRequest),
+            ("load_balancer", "load_balancer_instance_t", library.BalancerInstance),
             ("service_discovery", "service_discovery_query_t", library.ServiceQuery),
             ("service_discovery", "service_discovery_service_t", library.FoundService)):
         path = os.path.join(harness.TREE, "dataplane", "client", f"{header}.h")

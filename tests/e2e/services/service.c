@@ -4,7 +4,7 @@
  *                                             Without its dataplane, it reconnects on SIGUSR1
  *   service find NODE TYPE                    prints a line for each: NAME NODE HEALTH METADATA
  *   service call NODE TYPE                    sends a message to one, by the type that it got
- *   service send NODE TYPE                    likewise, but names the service and not its node
+ *   service send NODE TYPE [COUNT]            likewise, but names the service and not its node
  *   service state NODE                        prints: STALE QUORUM PARTITIONED AGE_MS
  *   service time NODE TYPE                    prints how many nanoseconds a lookup takes */
 #include <signal.h>
@@ -81,7 +81,7 @@ static int print_found(const char* type) {
   return 0;
 }
 
-static int call(const char* type, bool by_name) {
+static int call_once(const char* type, bool by_name) {
   dist_net_outgoing_t message = {.priority = DIST_NET_PRIORITY_NORMAL,
                                  .flags = DIST_NET_WANT_OUTCOME,
                                  .payload = "hello",
@@ -92,15 +92,19 @@ static int call(const char* type, bool by_name) {
   if (by_name && load_balancer_init() != 0) return fail("load balancer");
   message.node = by_name ? load_balancer_service(type) : found[0].node;
   message.type = found[0].message_type;
-  if (dist_net_start(NULL, 0) != DIST_NET_SUCCESS || dist_net_send(NULL, &message, 1) != 1) {
-    return fail("send");
-  }
+  if (dist_net_send(NULL, &message, 1) != 1) return fail("send");
   while ((count = dist_net_poll_outcomes(NULL, &report, 1)) == 0) {
     if (dist_net_wait(NULL, kPatienceUs) != DIST_NET_SUCCESS) return fail("wait");
   }
   if (count < 0) return fail("outcome");
   puts(dist_net_outcome_name(report.outcome));
   return report.outcome == DIST_NET_DELIVERED ? 0 : 1;
+}
+
+static int call(const char* type, bool by_name, int count) {
+  int code = dist_net_start(NULL, 0) == DIST_NET_SUCCESS ? 0 : fail("start");
+  for (; count > 0 && code == 0; --count) code = call_once(type, by_name);
+  return code;
 }
 
 static int print_state(void) {
@@ -140,8 +144,8 @@ int main(int argc, char** argv) {
   if (service_discovery_init(node, NULL) != 0) return fail("discovery");
   if (strcmp(verb, "offer") == 0 && argc > 4) return offer(type, argv[4], argc > 5 ? argv[5] : "");
   if (strcmp(verb, "find") == 0) return print_found(type);
-  if (strcmp(verb, "call") == 0) return call(type, false);
-  if (strcmp(verb, "send") == 0) return call(type, true);
+  if (strcmp(verb, "call") == 0) return call(type, false, 1);
+  if (strcmp(verb, "send") == 0) return call(type, true, argc > 4 ? atoi(argv[4]) : 1);
   if (strcmp(verb, "state") == 0) return print_state();
   if (strcmp(verb, "time") == 0) return print_time(type);
   fputs("usage: service offer|find|call|send|state|time NODE [TYPE [NAME [METADATA]]]\n", stderr);

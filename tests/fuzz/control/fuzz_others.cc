@@ -24,6 +24,9 @@ using namespace ringroad::control;
 using Bytes = std::span<const std::byte>;
 
 void report(const std::string& path, Bytes bytes) {
+  Balancer balancer(NodeId{1}, {});
+  balancer.set_members(std::array{BalanceMember{NodeId{1}, ""}});
+  balancer.services().set_services({{"work", {{0, NodeId{1}, "one"}}}});
   ResultSocket results;
   std::string warning;
   RR_CHECK(results.listen(path, "", warning).ok());
@@ -32,10 +35,12 @@ void report(const std::string& path, Bytes bytes) {
     const Bytes one = bytes.first(std::min(bytes.size(), sizeof(host::BalanceReport)));
     bytes = bytes.subspan(one.size());
     (void)send_bytes(program.get(), one, {});
-    for (const UserResults& user : results.poll()) {
-      for (const RequestResults& node : user.nodes) {
-        RR_CHECK(std::isfinite(node.latency_ns) && node.latency_ns >= 0 && node.line >= 0);
-      }
+    results.poll(balancer);
+    balancer.tick(seconds(count + 1));
+    for (const PoolBalancer::Status& status :
+         {balancer.status(NodeId{1}), balancer.services().instances("work").front().status}) {
+      RR_CHECK(std::isfinite(status.latency_ns) && status.latency_ns >= 0 &&
+               status.service_ns >= 0);
     }
   }
 }

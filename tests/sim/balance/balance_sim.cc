@@ -2,9 +2,11 @@
 // and an oracle.
 //
 //   balance_sim [--servers N]... [--from S] [--seeds K] [--silent] [--plot FILE.svg]
+//               [--services N]
 //
 // The adaptive algorithm was tuned on seeds below 1000, so it is judged on others. Output is TAP; a
-// case fails if adaptive misses one of its three goals (see judge()).
+// case fails if adaptive misses one of its three goals (see judge()). With --services, a further
+// case for each seed runs so many services together (see services.h).
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -16,6 +18,7 @@
 #include "dataplane/system/command_line.h"
 #include "tests/sim/balance/plot.h"
 #include "tests/sim/balance/scenarios.h"
+#include "tests/sim/balance/services.h"
 
 namespace {
 
@@ -32,7 +35,7 @@ struct Seeds {
 Outcome run_seeds(const Scenario& scenario, Chooser chooser, Seeds seeds) {
   Outcome sum;
   for (std::uint64_t seed = seeds.from; seed < seeds.from + seeds.count; ++seed) {
-    const Outcome outcome = World(scenario, chooser, seed).run(kRunLength);
+    const Outcome outcome = World::run_alone(scenario, chooser, seed, kRunLength);
     sum.latency.add(outcome.latency);
     sum.answered += outcome.answered;
     sum.lost += outcome.lost;
@@ -110,6 +113,7 @@ int main(int argc, char** argv) {
   std::vector<std::size_t> fleets = {16};
   Seeds seeds;
   bool is_silent = false;
+  std::size_t services = 0;
   std::string plot;
   args::App app{"Balancing algorithms in simulated fleets"};
   app.add_option("--servers", fleets, "how many; several fleets run one after the other")
@@ -119,6 +123,8 @@ int main(int argc, char** argv) {
       ->check(args::range(1u, 1'000u))
       ->capture_default_str();
   app.add_flag("--silent", is_silent, "replies do not say how many requests their server has");
+  app.add_option("--services", services, "also run so many services on shared nodes")
+      ->check(args::range(2u, 100u));
   app.add_option("--plot", plot, "an SVG of the last fleet's p99");
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
@@ -136,6 +142,13 @@ int main(int argc, char** argv) {
     std::printf("%s %d - adaptive reaches its goals with %zu servers\n",
                 faults.empty() ? "ok" : "not ok", ++number, servers);
     std::fflush(stdout);
+    is_fine &= faults.empty();
+  }
+  for (std::uint64_t seed = seeds.from; services != 0 && seed < seeds.from + seeds.count; ++seed) {
+    const std::vector<std::string> faults = judge_services(services, seed);
+    for (const std::string& fault : faults) std::printf("# %s\n", fault.c_str());
+    std::printf("%s %d - each of %zu services is balanced by itself\n",
+                faults.empty() ? "ok" : "not ok", ++number, services);
     is_fine &= faults.empty();
   }
   std::printf("1..%d\n", number);

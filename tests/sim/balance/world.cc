@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
-#include <span>
 #include <utility>
 
 namespace ringroad::sim {
 namespace {
 
 constexpr double kWorkNs = 1e6;
-constexpr Nanos kControlTick = milliseconds(100);
 constexpr Nanos kTimeout = milliseconds(20);
 constexpr int kAttemptsMax = 5;
 constexpr std::size_t kJbsqBound = 2;
@@ -19,14 +17,6 @@ constexpr Nanos kWarmUp = seconds(1);
 
 }  // namespace
 
-struct World::Program {
-  explicit Program(std::uint64_t seed) : caller(results, seed) {}
-
-  BalanceResults results;
-  BalanceCaller caller;
-  std::array<BalanceResults::Totals, kNodesMax> told{};
-};
-
 const char* chooser_name(Chooser chooser) {
   constexpr const char* kNames[kChoosers] = {"round robin", "least loaded",    "latency",
                                              "adaptive",    "consistent hash", "random",
@@ -34,46 +24,69 @@ const char* chooser_name(Chooser chooser) {
   return kNames[static_cast<std::size_t>(chooser)];
 }
 
-World::World(const Scenario& scenario, Chooser chooser, std::uint64_t seed)
-    : scenario_(scenario),
+World::World(BalancedCluster& cluster, const Scenario& scenario, Chooser chooser,
+             std::uint64_t seed)
+    : cluster_(cluster),
+      scenario_(scenario),
       chooser_(chooser),
       random_(seed),
-      servers_(scenario.servers),
-      balancer_(NodeId{1}, {.slow_start = milliseconds(500)}),
-      table_(std::make_unique<BalanceTable>()) {
-  std::vector<control::BalanceMember> members;
-  for (std::size_t i = 0; i < servers_.size(); ++i) {
-    members.push_back({NodeId{static_cast<std::uint16_t>(i + 1)},
-                       scenario.has_zones ? "zone-" + std::to_string(i + 1) : ""});
+      capacity_(static_cast<double>(scenario.servers)),
+      servers_(scenario.servers) {
+  if (!scenario.service.empty()) {
+    list_instances();
+  } else if (chooser == Chooser::kConsistentHash) {
+    cluster.build_hash();
   }
-  balancer_.set_members(members);
-  capacity_ = static_cast<double>(servers_.size());
-  for (const Trouble& trouble : scenario.troubles) {
+  plan(Nanos{0}, Kind::kArrival);
+  for (std::size_t i = 0; i < scenario.troubles.size(); ++i) {
+    const Trouble& trouble = scenario.troubles[i];
+    plan(trouble.at, Kind::kTrouble, i);
     if (trouble.at.count == 0 && trouble.kind == Trouble::Kind::kSpeed)
       capacity_ += trouble.speed - 1;
   }
-  balancer_.set_links(~std::uint64_t{0});
-  for (std::size_t i = 0; i < scenario_.programs; ++i) {
-    programs_.push_back(std::make_unique<Program>(seed * scenario_.programs + i + 1));
-  }
 }
 
-World::~World() = default;
-
-Outcome World::run(Nanos length) {
-  look_as_control();
-  plan(Nanos{0}, Kind::kArrival);
-  for (std::size_t i = 0; i < scenario_.troubles.size(); ++i) {
-    plan(scenario_.troubles[i].at, Kind::kTrouble, i);
+Outcome World::run_alone(const Scenario& scenario, Chooser chooser, std::uint64_t seed,
+                         Nanos length) {
+  std::vector<std::string> zones(scenario.servers);
+  for (std::size_t i = 0; i < zones.size() && scenario.has_zones; ++i) {
+    zones[i] = "zone-" + std::to_string(i + 1);
   }
-  while (!plan_.empty() && plan_.top().at < length) {
+  BalancedCluster cluster(zones, scenario.programs, seed);
+  World world(cluster, scenario, chooser, seed);
+  for (Nanos now; now < length; now = now + kControlTick) {
+    world.measure_servers();
+    cluster.tick(now);
+    world.run_until(now + kControlTick);
+  }
+  return world.outcome();
+}
+
+void World::run_until(Nanos end) {
+  while (!plan_.empty() && plan_.top().at < end) {
     const Event event = plan_.top();
     plan_.pop();
     now_ = event.at;
     handle(event);
   }
-  outcome_.seconds = static_cast<double>((length - kWarmUp).count) / 1e9;
-  return outcome_;
+  outcome_.seconds = static_cast<double>((end - kWarmUp).count) / 1e9;
+}
+
+void World::list_instances() {
+  std::vector<control::ServiceInstance>& listed = cluster_.services()[scenario_.service] = {};
+  for (std::uint32_t i = 0; i < servers_.size(); ++i) {
+    const NodeId node{static_cast<std::uint16_t>(scenario_.nodes[i] + 1)};
+    if (servers_[i].is_registered)
+      listed.push_back({scenario_.first_slot + i, node, std::to_string(i)});
+  }
+}
+
+template <typename End>
+void World::at_choice(const Request& request, std::size_t server, End end) {
+  if (chooser_ >= Chooser::kRandom) return;  // it does not go by results
+  BalancedCluster::Program& program = cluster_.program(request.program);
+  if (scenario_.service.empty()) return end(program.nodes, server);
+  program.services.at(request.instance, end);
 }
 
 void World::plan(Nanos at, Kind kind, std::size_t index, std::uint64_t plan) {
@@ -89,8 +102,6 @@ void World::handle(const Event& event) {
       return;
     case Kind::kTrouble:
       return apply(scenario_.troubles[event.index]);
-    case Kind::kControl:
-      return look_as_control();
     case Kind::kTimeout: {
       const auto [server, request] = timeouts_[event.index];
       return fail(request, server);
@@ -118,16 +129,18 @@ void World::send(Request request) {
   request.sent = now_;
   ++request.attempts;
   const std::size_t server = choose(request);
+  outcome_.choices_digest = Prng{outcome_.choices_digest + server}.next();
   if (server != kNone) {
     enqueue(server, request);
   } else if (chooser_ == Chooser::kJbsq) {
     held_.push_back(request);
   } else {
+    ++outcome_.refused;
     ++outcome_.lost;
   }
 }
 
-std::size_t World::choose(const Request& request) {
+std::size_t World::choose(Request& request) {
   switch (chooser_) {
     case Chooser::kRandom:
       return random_.below(servers_.size());
@@ -143,11 +156,21 @@ std::size_t World::choose(const Request& request) {
     default:
       break;
   }
-  BalanceCaller& caller = programs_[request.program]->caller;
-  if (!caller.is_fresh()) caller.look();
+  BalancedCluster::Program& program = cluster_.program(request.program);
+  const auto algorithm = static_cast<BalanceAlgorithm>(chooser_);
   const std::uint64_t session = random_.next();
-  const std::uint32_t id =
-      caller.choose(static_cast<BalanceAlgorithm>(chooser_), {}, *table_, &session, sizeof session);
+  const std::uint64_t key = BalanceCaller::hash_key(&session, sizeof session);
+  if (!scenario_.service.empty()) {
+    request.instance =
+        program.services.choose(program.services.find(scenario_.service), algorithm, {}, key);
+    if (request.instance.node == 0) return kNone;
+    return request.instance.type - kServiceMessageTypes - scenario_.first_slot;
+  }
+  BalanceCaller& caller = program.nodes;
+  if (!caller.is_fresh()) caller.look();
+  const std::uint32_t id = chooser_ == Chooser::kConsistentHash
+                               ? caller.consistent_hash(cluster_.file().nodes, key)
+                               : caller.choose(algorithm);
   return id == 0 ? kNone : id - 1;
 }
 
@@ -156,7 +179,7 @@ std::size_t World::choose_by_oracle() const {
   double soonest = std::numeric_limits<double>::max();
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const Server& server = servers_[i];
-    if (server.is_down) continue;
+    if (server.is_down || !server.is_registered) continue;
     const auto stall = static_cast<double>(std::max(Nanos{}, server.stalled_until - now_).count);
     const double done =
         stall + kWorkNs * static_cast<double>(server.queue.size() + 1) / server.speed;
@@ -200,21 +223,17 @@ void World::finish(std::size_t index) {
     held_.pop_front();
     enqueue(index, next);
   }
-  if (chooser_ >= Chooser::kRandom) return;  // it does not go by results
-  Program& program = *programs_[request.program];
-  program.caller.end(index);
-  program.results.report(index, true, static_cast<float>((now_ - request.sent).count),
-                         program.caller.line(index));
-  if (!scenario_.tells_queue) return;
-  // The reply says how many requests are still there.
-  program.results.hear(index, static_cast<std::uint32_t>(server.queue.size()), 0);
-  program.caller.on_heard(index);
+  at_choice(request, index, [&](BalanceCaller& caller, std::size_t member) {
+    caller.report(member, true, static_cast<std::uint64_t>((now_ - request.sent).count));
+    // The reply says how many requests are still there.
+    if (scenario_.tells_queue)
+      caller.hear(member, static_cast<std::uint32_t>(server.queue.size()), 0);
+  });
 }
 
 void World::fail(const Request& request, std::size_t index) {
-  Program& program = *programs_[request.program];
-  program.caller.end(index);
-  program.results.report(index, false, 0, program.caller.line(index));
+  at_choice(request, index,
+            [](BalanceCaller& caller, std::size_t member) { caller.report(member, false, 0); });
   if (request.attempts < kAttemptsMax) return send(request);
   ++outcome_.lost;
   if (request.begun >= kWarmUp) {
@@ -249,29 +268,12 @@ void World::apply(const Trouble& trouble) {
     case Trouble::Kind::kUp:
       server.is_down = false;
       return;
+    case Trouble::Kind::kDeregister:
+    case Trouble::Kind::kRegister:
+      server.is_registered = trouble.kind == Trouble::Kind::kRegister;
+      return list_instances();
   }
   if (is_busy) plan(server.finish, Kind::kFinish, trouble.server, ++server.plan);
-}
-
-void World::look_as_control() {
-  control::UserResults sums{.is_trusted = true};
-  for (const std::unique_ptr<Program>& program : programs_) {
-    program->results.tick(now_);
-    for (std::size_t i = 0; i < servers_.size(); ++i) {
-      const BalanceResults::Totals totals = program->results.totals(i);
-      sums.nodes[i].add(
-          {.successes = static_cast<std::uint32_t>(totals.successes - program->told[i].successes),
-           .failures = static_cast<std::uint32_t>(totals.failures - program->told[i].failures),
-           .failures_in_row = program->results.failures_in_row(i),
-           .latency_ns = static_cast<double>(totals.latency_ns - program->told[i].latency_ns),
-           .line = static_cast<double>(totals.line - program->told[i].line)});
-      program->told[i] = totals;
-    }
-  }
-  measure_servers();
-  balancer_.tick({&sums, 1}, now_);
-  publish();
-  plan(now_ + kControlTick, Kind::kControl);
 }
 
 void World::measure_servers() {
@@ -285,19 +287,9 @@ void World::measure_servers() {
   }
   if (kControlTick * static_cast<std::int64_t>(loads_.size() - 1) < scenario_.metrics_delay) return;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
-    balancer_.set_load(NodeId{static_cast<std::uint16_t>(i + 1)}, loads_.front()[i]);
+    cluster_.balancer().set_load(NodeId{static_cast<std::uint16_t>(i + 1)}, loads_.front()[i]);
   }
   loads_.pop_front();
-}
-
-void World::publish() {
-  balancer_.fill(*nodes_);
-  if (chooser_ == Chooser::kConsistentHash && nodes_->hash_version == 0) {
-    const std::vector<std::uint8_t> hash = control::build_hash(balancer_.hash_weights());
-    nodes_->hash_version = table_->write_hash(std::span<const std::uint8_t, kHashEntries>{hash});
-  }
-  table_->write(*nodes_);
-  for (const std::unique_ptr<Program>& program : programs_) program->caller.adopt(*nodes_);
 }
 
 }  // namespace ringroad::sim

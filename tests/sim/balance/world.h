@@ -1,23 +1,20 @@
-// Servers with queues, programs that choose among them by dataplane/core/balance_choice.h, and a
-// control process that sums up results and publishes tables (control/core/balancer.h). All happens
-// in simulated time, and a seed replays a run exactly.
+// A fleet of servers with queues, and the requests that the programs of a cluster (cluster.h) send
+// them. The servers are the cluster's nodes, or the instances of one service. All happens in
+// simulated time, and a seed replays a run exactly.
 //
 // A server works on one request at a time, in order of arrival. Work is exponential with a mean of
 // 1 ms. A request to a server that is down fails after a timeout, and its program chooses again.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <deque>
-#include <memory>
 #include <queue>
 #include <string>
 #include <vector>
 
-#include "control/core/balancer.h"
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/prng.h"
-#include "dataplane/core/balance_choice.h"
+#include "tests/sim/balance/cluster.h"
 
 namespace ringroad::sim {
 
@@ -36,7 +33,7 @@ const char* chooser_name(Chooser chooser);
 
 // Something that happens to a server at a time.
 struct Trouble {
-  enum class Kind : std::uint8_t { kSpeed, kStall, kDown, kUp };
+  enum class Kind : std::uint8_t { kSpeed, kStall, kDown, kUp, kDeregister, kRegister };
   Nanos at{};
   std::size_t server = 0;
   Kind kind = Kind::kSpeed;
@@ -55,41 +52,53 @@ struct Scenario {
   bool tells_queue = true;  // replies say how many requests their server has
   bool has_zones = false;   // each server has its own, and the programs are in that of the first
   std::vector<Trouble> troubles = {};
+  // Of a service: its type, its servers' slots from here on, and the index of each one's node.
+  std::string service = {};
+  std::uint32_t first_slot = 0;
+  std::vector<std::size_t> nodes = {};
 };
 
 struct Outcome {
   Histogram latency;  // from the first attempt to the answer, in nanoseconds
   std::uint64_t answered = 0, lost = 0;
+  std::uint64_t refused = 0;         // attempts that got no server
+  std::uint64_t choices_digest = 0;  // of all choices, in order
   double seconds = 0;
 
+  double mean_ms() const { return latency.mean() / 1e6; }
   double p99_ms() const { return static_cast<double>(latency.quantile(0.99)) / 1e6; }
   double throughput() const { return static_cast<double>(answered) / seconds; }
 };
 
 class World {
  public:
-  World(const Scenario& scenario, Chooser chooser, std::uint64_t seed);
-  ~World();
-  Outcome run(Nanos length);
+  // The cluster and the scenario outlive it.
+  World(BalancedCluster& cluster, const Scenario& scenario, Chooser chooser, std::uint64_t seed);
+  // The servers are the nodes of a cluster of their own.
+  static Outcome run_alone(const Scenario& scenario, Chooser chooser, std::uint64_t seed,
+                           Nanos length);
+
+  void run_until(Nanos end);
+  const Outcome& outcome() const { return outcome_; }
 
  private:
-  struct Program;
   struct Request {
     Nanos begun, sent;
     double work_ns = 0;
     std::size_t program = 0;
     int attempts = 0;
+    ChosenInstance instance;  // of a service
   };
   struct Server {
     double speed = 1;
-    bool is_down = false;
+    bool is_down = false, is_registered = true;
     Nanos stalled_until;
     std::deque<Request> queue;  // the first is being worked on
     Nanos finish;               // of the first
     std::uint64_t plan = 0;     // the latest event of its finish; earlier ones are void
     Nanos busy;                 // since the last look of control
   };
-  enum class Kind : std::uint8_t { kArrival, kFinish, kTrouble, kControl, kTimeout };
+  enum class Kind : std::uint8_t { kArrival, kFinish, kTrouble, kTimeout };
   struct Event {
     Nanos at;
     std::uint64_t number;
@@ -110,13 +119,16 @@ class World {
   void finish(std::size_t server);
   void fail(const Request& request, std::size_t server);
   void apply(const Trouble& trouble);
-  void look_as_control();
+  void list_instances();
   void measure_servers();
-  void publish();
-  std::size_t choose(const Request& request);
+  // Calls end(caller, member) for the program's choice of that server.
+  template <typename End>
+  void at_choice(const Request& request, std::size_t server, End end);
+  std::size_t choose(Request& request);
   std::size_t choose_by_oracle() const;
   double exponential(double mean);
 
+  BalancedCluster& cluster_;
   const Scenario& scenario_;
   const Chooser chooser_;
   Prng random_;
@@ -125,13 +137,9 @@ class World {
   std::uint64_t events_ = 0;
   std::priority_queue<Event, std::vector<Event>, std::greater<>> plan_;
   std::vector<Server> servers_;
-  std::vector<std::unique_ptr<Program>> programs_;
   std::deque<Request> held_;  // of JBSQ
   std::vector<std::pair<std::size_t, Request>> timeouts_;
-  control::Balancer balancer_;
-  std::unique_ptr<BalanceTable> table_;
   std::deque<std::vector<control::MachineLoad>> loads_;  // the latest ones last
-  std::unique_ptr<BalanceNodes> nodes_ = std::make_unique<BalanceNodes>();
   Outcome outcome_;
 };
 

@@ -50,20 +50,27 @@ struct Fleet {
   void tick(const UserResults& told = {}) { tick(std::span{&told, 1}); }
   void tick(std::span<const UserResults> told) {
     now = now + milliseconds(100);
-    balancer.tick(told, now);
+    for (std::uint32_t user = 0; user < told.size(); ++user) {
+      for (std::size_t i = 0; i < kNodesMax; ++i) {
+        balancer.add_results({user, told[user].is_trusted}, i, told[user].members[i]);
+      }
+    }
+    balancer.tick(now);
     publish();
   }
   void publish() {
-    const auto nodes = std::make_unique<BalanceNodes>();
+    const auto nodes = std::make_unique<BalancePool>();
     balancer.fill(*nodes);
     nodes->hash_version = hash_version;
     table->write(*nodes);
-    caller->adopt(*nodes);
+    caller->adopt(*nodes, now);
   }
   std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceFilter& filter = {},
                        std::uint64_t key = 0) {
     if (!caller->is_fresh()) caller->look();
-    return caller->choose(algorithm, filter, *table, &key, sizeof key);
+    return algorithm == BalanceAlgorithm::kConsistentHash
+               ? caller->consistent_hash(*table, BalanceCaller::hash_key(&key, sizeof key), filter)
+               : caller->choose(algorithm, filter);
   }
   // Each request ends before the next one, unless `is_busy`.
   Counts choose_often(BalanceAlgorithm algorithm, int times, bool is_busy = false,
@@ -89,7 +96,7 @@ struct Fleet {
 UserResults failing(std::initializer_list<std::size_t> nodes, bool is_trusted = true) {
   UserResults results{.is_trusted = is_trusted};
   for (const std::size_t index : nodes) {
-    results.nodes[index] = {.failures = 3, .failures_in_row = 3};
+    results.members[index] = {.failures = 3, .failures_in_row = 3};
   }
   return results;
 }
@@ -100,15 +107,20 @@ constexpr std::array kAll = {BalanceAlgorithm::kRoundRobin, BalanceAlgorithm::kL
 
 // --- Distribution --------------------------------------------------------------------------------
 
-TEST(BalanceSchedule, IsExactAndEvenlySpread) {
+TEST(BalanceRounds, AreExactAndEvenlySpread) {
   NodeWeights weights{};
   weights[0] = 1;
   weights[1] = 0.5f;
   weights[2] = 0.25f;
-  const std::vector<std::uint8_t> schedule = build_schedule(weights);
-  EXPECT_EQ(schedule, (std::vector<std::uint8_t>{1, 2, 1, 3, 1, 2, 1}));
-  EXPECT_EQ(build_schedule(equal_weights(kNodesMax)).size(), kNodesMax);
-  EXPECT_TRUE(build_schedule({}).empty());
+  const BalanceRoutes routes{.rounds = build_rounds(weights)};
+  BalanceTurns turns;
+  std::array<std::uint32_t, 7> ids;
+  for (int cycle = 0; cycle < 5; ++cycle) {
+    for (std::uint32_t& id : ids) id = turns.next(routes, kAllMembers);
+    EXPECT_EQ(ids, (std::array<std::uint32_t, 7>{1, 2, 1, 3, 1, 2, 1}));
+  }
+  EXPECT_EQ(build_rounds(equal_weights(kNodesMax)).back(), kAllMembers);
+  EXPECT_EQ(build_rounds({}), BalanceRounds{});
 }
 
 TEST(BalanceChoice, RoundRobinIsExact) {
@@ -155,7 +167,8 @@ TEST(BalanceChoice, ConsistentHashSpreadsKeysOfAnyKind) {
   std::array<int, kNodesMax + 1> by_text{};
   for (int i = 0; i < 50'000; ++i) {
     const std::string key = "user-" + std::to_string(i);
-    ++by_text[fleet.caller->consistent_hash(*fleet.table, key.data(), key.size())];
+    ++by_text[fleet.caller->consistent_hash(*fleet.table,
+                                            BalanceCaller::hash_key(key.data(), key.size()))];
   }
   for (std::size_t id = 1; id <= 5; ++id) EXPECT_NEAR(by_text[id], 10'000, 600) << id;
 }
@@ -283,7 +296,7 @@ TEST(Balancer, ANodeIsUpAgainAfterSeveralSuccesses) {
   Fleet fleet(3, {.successes_until_back = 5, .slow_start = Nanos{0}});
   const auto health = [&] { return fleet.balancer.status(NodeId{2}).health; };
   UserResults told{.is_trusted = true};
-  told.nodes[1] = {.successes = 2, .latency_ns = 2e6, .line = 2};
+  told.members[1] = {.successes = 2, .latency_ns = 2e6, .line = 2};
   fleet.tick(failing({1}));
   ASSERT_EQ(health(), NodeHealth::kOut);
   for (int i = 0; i < 100 && health() == NodeHealth::kOut; ++i) fleet.tick(told);
@@ -297,14 +310,14 @@ TEST(Balancer, ANodeThatDiffersMuchFromTheOthersIsOutForATime) {
   Fleet fleet(5);
   UserResults well{.is_trusted = true};
   for (std::size_t i = 0; i < 5; ++i) {
-    well.nodes[i] = {.successes = 10, .latency_ns = 1e7, .line = 10};
+    well.members[i] = {.successes = 10, .latency_ns = 1e7, .line = 10};
   }
   UserResults told = well;
-  told.nodes[1] = {.successes = 5, .failures = 5, .latency_ns = 5e6, .line = 5};
+  told.members[1] = {.successes = 5, .failures = 5, .latency_ns = 5e6, .line = 5};
   for (int i = 0; i < 12; ++i) fleet.tick(told);
   EXPECT_EQ(fleet.usable(), 0b11101u) << "half of its requests fail, though never three in a row";
   told = well;
-  told.nodes[2] = {.successes = 1, .latency_ns = 2e7, .line = 1};
+  told.members[2] = {.successes = 1, .latency_ns = 2e7, .line = 1};
   for (int i = 0; i < 40; ++i) fleet.tick(well);
   ASSERT_EQ(fleet.usable(), 0b11111u);
   for (int i = 0; i < 60 && fleet.usable() == 0b11111u; ++i) fleet.tick(told);
@@ -344,7 +357,7 @@ TEST(Balancer, ANodeThatGossipCallsFailedIsNotChosen) {
 TEST(Balancer, ASuspectedNodeStaysUntilARequestToItFails) {
   Fleet fleet(5);
   UserResults told{.is_trusted = true};
-  told.nodes[1] = told.nodes[2] = {.failures = 1, .failures_in_row = 1};
+  told.members[1] = told.members[2] = {.failures = 1, .failures_in_row = 1};
   fleet.balancer.set_gossip(0, 0b01010);
   fleet.tick();
   EXPECT_EQ(fleet.usable(), 0b11111u);
@@ -375,7 +388,7 @@ TEST(Balancer, AnotherUserAloneDecidesForNobodyElse) {
   fleet.tick(failing({1}, false));
   EXPECT_EQ(fleet.usable(), 0b11111u);
   std::array<UserResults, 2> users = {failing({1}, false), UserResults{}};
-  users[1].nodes[1] = {.successes = 10, .latency_ns = 1e7, .line = 10};
+  users[1].members[1] = {.successes = 10, .latency_ns = 1e7, .line = 10};
   fleet.tick(users);
   EXPECT_EQ(fleet.usable(), 0b11111u) << "the node works for another user";
   users[1] = users[0];
@@ -467,8 +480,7 @@ TEST(BalanceChoice, ANodeWithoutRoomIsPassedOverForAMoment) {
 TEST(BalanceChoice, AQueueThatANearNodeReportsOpensOtherZones) {
   ZonedFleet fleet;
   const auto near_choices_with = [&](std::uint32_t queue_depth) {
-    fleet.results.hear(0, queue_depth, 0);
-    fleet.caller->on_heard(0);
+    fleet.caller->hear(0, queue_depth, 0);
     return fleet.choose_often(BalanceAlgorithm::kRoundRobin, 60)[1];
   };
   EXPECT_EQ(near_choices_with(3), 60);
@@ -482,15 +494,41 @@ TEST(BalanceChoice, AQueueThatANearNodeReportsOpensOtherZones) {
 
 TEST(BalanceChoice, RequestsOfOtherThreadsCountForTheZoneToo) {
   ZonedFleet fleet;
-  fleet.caller->set_near_elsewhere(3);
+  BalanceCaller other(fleet.results, 1);
+  other.adopt(fleet.caller->nodes(), fleet.now);
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(other.choose(BalanceAlgorithm::kRoundRobin), 1u);
+  fleet.tick();
   EXPECT_EQ(fleet.choose_often(BalanceAlgorithm::kRoundRobin, 60)[1], 60);
-  fleet.caller->set_near_elsewhere(4);
+  ASSERT_EQ(other.choose(BalanceAlgorithm::kRoundRobin), 1u);
+  fleet.tick();
   EXPECT_EQ(fleet.choose_often(BalanceAlgorithm::kRoundRobin, 60)[1], 20);
 }
 
+TEST(BalanceChoice, TheOnlyNodeOfAZoneGetsNoMoreThanItsShare) {
+  for (const BalanceAlgorithm algorithm : kAll) {
+    if (algorithm == BalanceAlgorithm::kConsistentHash) continue;
+    ZonedFleet fleet({.slow_start = seconds(32), .near_load_max = 1});
+    for (int i = 0; i < 321; ++i) fleet.tick();
+    ASSERT_EQ(fleet.choose_often(algorithm, 160)[1], 160);
+    fleet.tick(failing({0}));
+    while (fleet.balancer.status(NodeId{1}).health == NodeHealth::kOut) fleet.tick();
+    for (const int sixteenths : {4, 8, 12, 16}) {
+      for (int i = 0; i < 80; ++i) fleet.tick();
+      const Counts counts = fleet.choose_often(algorithm, 160);
+      EXPECT_EQ(counts[1], 10 * sixteenths) << "in its slow start";
+      if (algorithm != BalanceAlgorithm::kRoundRobin) continue;
+      EXPECT_EQ(counts[2], counts[3]);
+    }
+    fleet.balancer.set_weight(NodeId{1}, 0.25f);
+    fleet.tick();
+    EXPECT_EQ(fleet.choose_often(algorithm, 160)[1], 40) << "by its weight";
+    EXPECT_EQ(fleet.choose_often(algorithm, 160, false, {.among = 0b001})[1], 160);
+  }
+}
+
 std::uint64_t near_of(Balancer& balancer) {
-  balancer.tick({}, seconds(1));
-  BalanceNodes nodes;
+  balancer.tick(seconds(1));
+  BalancePool nodes;
   balancer.fill(nodes);
   return nodes.near;
 }
@@ -518,7 +556,7 @@ TEST(Balancer, RequestsUnderWayOpenOtherZones) {
       UserResults told{.is_trusted = true};
       for (std::size_t i = 0; i < 3; ++i) {
         if (requests[i] == 0) continue;  // in the tenth of a second that a tick is
-        told.nodes[i] = {.successes = 10, .latency_ns = requests[i] * 1e8, .line = 10};
+        told.members[i] = {.successes = 10, .latency_ns = requests[i] * 1e8, .line = 10};
       }
       for (int i = 0; i < 50; ++i) fleet.tick(told);
       return fleet.caller->nodes().near;
@@ -550,12 +588,12 @@ TEST(Balancer, ForgetsThatANodeWasSlowWhileItGetsNoRequests) {
   Fleet fleet(5);
   UserResults told{.is_trusted = true};
   for (std::size_t i = 0; i < 5; ++i) {
-    told.nodes[i] = {.successes = 10, .latency_ns = i == 1 ? 5e7 : 1e7, .line = 10};
+    told.members[i] = {.successes = 10, .latency_ns = i == 1 ? 5e7 : 1e7, .line = 10};
   }
   for (int i = 0; i < 50; ++i) fleet.tick(told);
   const float slow = fleet.balancer.status(NodeId{2}).service_ns;
   EXPECT_GT(slow, 3 * fleet.balancer.status(NodeId{1}).service_ns);
-  told.nodes[1] = {};
+  told.members[1] = {};
   for (int i = 0; i < 300; ++i) fleet.tick(told);
   EXPECT_LT(fleet.balancer.status(NodeId{2}).service_ns,
             1.2f * fleet.balancer.status(NodeId{1}).service_ns);
@@ -572,7 +610,7 @@ TEST(Balancer, AdaptiveTriesASlowNodeNowAndThen) {
       const std::uint32_t id = fleet.choose(BalanceAlgorithm::kAdaptive);
       ASSERT_NE(id, 0u);
       fleet.caller->end(id - 1);
-      told.nodes[id - 1].add({.successes = 1, .latency_ns = id == 2 ? 6e6 : 1e6, .line = 1});
+      told.members[id - 1].add({.successes = 1, .latency_ns = id == 2 ? 6e6 : 1e6, .line = 1});
       if (id == 2 && tick >= kTicks / 2) ++tries;
     }
     fleet.tick(told);

@@ -70,11 +70,12 @@ class BalancingTest : public testing::Test {
     tick();
   }
 
-  class Services : public ServiceNodes {
-   public:
-    std::vector<std::pair<std::string, std::uint64_t>> services() const override {
-      return {{"thumbnails", 0b101}};
-    }
+  struct Services : ServiceLister {
+    std::shared_ptr<const ServiceList> services() const override { return list; }
+
+    std::shared_ptr<const ServiceList> list = std::make_shared<ServiceList>(
+        ServiceList{{"thumbnails", {{10, NodeId{1}, "first"}, {11, NodeId{3}, "second"}}},
+                    {"db", {{20, NodeId{3}, "only"}}}});
   };
 
   TemporaryDirectory directory_;
@@ -96,8 +97,8 @@ TEST_F(BalancingTest, ProgramsChooseByThePublishedTable) {
   tick();
   for (int i = 0; i < 20; ++i) ++counts[thread.choose(BalanceAlgorithm::kRoundRobin, nullptr, 0)];
   EXPECT_EQ(counts, (std::array<int, 4>{0, 20, 10, 20}));
-  EXPECT_EQ(source.find_service("thumbnails"), 0b101u);
-  EXPECT_EQ(source.find_service("thumb"), 0u);
+  EXPECT_NE(thread.services().find("thumbnails").word, 0u);
+  EXPECT_EQ(thread.services().find("thumb").word, 0u);
 }
 
 // A request each, all at once. Nobody has reported anything yet.
@@ -128,7 +129,7 @@ TEST_F(BalancingTest, AfterAChoiceIsTakenBackAllThreadsPreferOtherNodes) {
   const std::size_t node = thread.choose(BalanceAlgorithm::kLeastLoaded, nullptr, 0) - 1;
   thread.take_back(node);
   EXPECT_EQ(thread.caller().outstanding(node), 0u);
-  EXPECT_EQ(source.results().totals(node).failures, 0u);
+  EXPECT_EQ(source.results().take_news(node).failures, 0u);
   for (BalanceThread* one : {&thread, &other}) {
     EXPECT_EQ(one->caller().candidates(), 0b111 & ~balance_bit(node));
   }
@@ -157,19 +158,65 @@ TEST_F(BalancingTest, ProgramsGoOnWithANewControlProcess) {
   BalanceSource source(config_.host.socket);
   ASSERT_EQ(source.open(), DIST_NET_SUCCESS);
   BalanceThread thread(source, 1);
-  const BalanceTable* const table = source.table();
-  const std::uint64_t version = table->version();
+  const BalanceFile* const table = source.table();
+  const std::uint64_t version = table->nodes.version();
   EXPECT_NE(thread.choose(BalanceAlgorithm::kRoundRobin, nullptr, 0), 0u);
   start();
-  EXPECT_GT(table->version(), version);
+  EXPECT_GT(table->nodes.version(), version);
   EXPECT_NE(thread.choose(BalanceAlgorithm::kConsistentHash, "key", 3), 0u);
   // Somebody removed the file: the next control process makes another.
   std::filesystem::remove(host::balance_file(config_.host.socket));
   start();
   tell(source);
   EXPECT_NE(source.table(), table);
-  EXPECT_EQ(thread.caller().nodes().version, source.table()->version());
+  EXPECT_EQ(thread.caller().nodes().version, source.table()->nodes.version());
   EXPECT_NE(thread.choose(BalanceAlgorithm::kConsistentHash, "key", 3), 0u);
+}
+
+TEST_F(BalancingTest, AnInstanceKeepsItsPlaceWithANewControlProcess) {
+  BalanceSource source(config_.host.socket);
+  ASSERT_EQ(source.open(), DIST_NET_SUCCESS);
+  BalanceThread thread(source, 1);
+  const auto choose = [&] {
+    return thread.choose(thread.services().find("thumbnails"), BalanceAlgorithm::kRoundRobin,
+                         {.among = 0b100, .outstanding_max = 1}, nullptr, 0);
+  };
+  const ChosenInstance open = choose();
+  ASSERT_EQ(open.type, kServiceMessageTypes + 11);
+  services_.list =
+      std::make_shared<ServiceList>(ServiceList{{"thumbnails", {{11, NodeId{3}, "second"}}}});
+  start();
+  EXPECT_EQ(thread.services().find("db").word, 0u);
+  EXPECT_EQ(balancing_->balancer().services().instances("thumbnails").at(0).name, "second");
+  EXPECT_EQ(choose().node, 0u) << "its request is still open";
+  thread.report(open, true, 1'000);
+  EXPECT_EQ(choose().place, open.place);
+}
+
+TEST_F(BalancingTest, AllServicesThatCanBeRegisteredAreChosenAndReported) {
+  const auto list = std::make_shared<ServiceList>();
+  for (std::uint32_t slot = 0; slot < kServiceSlots; ++slot) {
+    (*list)["team-" + std::to_string(slot)] = {{slot, NodeId{2}, "one"}};
+  }
+  services_.list = list;
+  tick();
+  BalanceSource source(config_.host.socket);
+  ASSERT_EQ(source.open(), DIST_NET_SUCCESS);
+  BalanceThread thread(source, 1);
+  for (const auto& [name, instances] : *list) {
+    const ChosenInstance chosen =
+        thread.choose(thread.services().find(name), BalanceAlgorithm::kRoundRobin, {}, nullptr, 0);
+    ASSERT_EQ(chosen.type, kServiceMessageTypes + instances.front().slot) << name;
+    thread.report(chosen, true, 1'000);
+  }
+  const auto reported = [&] {
+    std::uint64_t sum = 0;
+    for (const ServiceCounts& service : balancing_->counts().services) sum += service.successes;
+    return sum;
+  };
+  for (int i = 0; i < 100 && reported() < kServiceSlots; ++i) tell(source);
+  EXPECT_EQ(reported(), kServiceSlots);
+  EXPECT_EQ(balancing_->counts().services.size(), ServiceBalancer::kCountedMax + 1);
 }
 
 TEST_F(BalancingTest, TheTableIsOnlyForThoseWhoMayAttachAndTheyCannotWriteIt) {
@@ -189,12 +236,12 @@ TEST_F(BalancingTest, TheTableIsOnlyForThoseWhoMayAttachAndTheyCannotWriteIt) {
 TEST_F(BalancingTest, AFileOfAnotherSizeIsReplacedAndNotShortened) {
   const std::string path = host::balance_file(config_.host.socket);
   balancing_.reset();
-  std::filesystem::resize_file(path, sizeof(BalanceTable) + 4'096);
+  std::filesystem::resize_file(path, sizeof(BalanceFile) + 4'096);
   std::ifstream old(path);
   start();
   old.seekg(0, std::ios::end);
-  EXPECT_EQ(static_cast<std::size_t>(old.tellg()), sizeof(BalanceTable) + 4'096);
-  EXPECT_EQ(std::filesystem::file_size(path), sizeof(BalanceTable));
+  EXPECT_EQ(static_cast<std::size_t>(old.tellg()), sizeof(BalanceFile) + 4'096);
+  EXPECT_EQ(std::filesystem::file_size(path), sizeof(BalanceFile));
 }
 
 TEST_F(BalancingTest, HearsAsManyProgramsOfOneUserAsANodeTakes) {
@@ -212,12 +259,18 @@ TEST_F(BalancingTest, GarbageEndsTheConnectionAndChangesNothing) {
   const FileDescriptor socket = connect_to(*address, SOCK_SEQPACKET | SOCK_NONBLOCK);
   ASSERT_TRUE(socket.valid());
   host::BalanceReport report;
-  report.nodes[1] = {.failures = ~std::uint64_t{0}, .failures_in_row = ~std::uint64_t{0}};
-  const auto bytes = std::as_bytes(std::span{&report, 1});
+  report.rows[report.count++] = {
+      .place = host::kNodePlaces + 1, .failures = ~0U, .failures_in_row = ~0U};
+  for (const std::uint32_t place : {0U, 63U, host::kNodePlaces - 1, host::kNodePlaces + 64, ~0U}) {
+    report.rows[report.count++] = {.key = 7, .place = place, .failures = 3, .failures_in_row = 3};
+  }
+  const auto bytes = std::as_bytes(std::span{&report, 1}).first(report.bytes_with(report.count));
   ASSERT_EQ(send_bytes(socket.get(), bytes, {}), SocketResult::kDone);
   tick();
   EXPECT_EQ(balancing_->programs(), 1u);
   EXPECT_EQ(balancing_->balancer().status(NodeId{2}).health, NodeHealth::kUp);
+  for (const ServiceCounts& service : balancing_->counts().services)
+    EXPECT_EQ(service.failures, 0u);
   ASSERT_EQ(send_bytes(socket.get(), bytes.first(100), {}), SocketResult::kDone);
   tick();
   EXPECT_EQ(balancing_->programs(), 0u);
@@ -242,6 +295,8 @@ class LoadBalancerTest : public BalancingTest {
   }
 
   void work_for_a_service_goes_to_its_nodes();
+  void an_instance_is_chosen_with_its_message_type();
+  void a_failing_service_leaves_another_on_its_node_alone();
   void the_caller_excludes_and_weighs_nodes();
   void a_key_has_one_node_however_it_is_asked_for();
   void work_that_needs_consensus_goes_where_a_majority_is();
@@ -261,6 +316,52 @@ TEST_F(LoadBalancerTest, MeetsEachRequest) {
   a_choice_is_explained();
   without_a_healthy_node_the_error_says_so();
   a_choice_is_taken_back();
+  an_instance_is_chosen_with_its_message_type();
+  a_failing_service_leaves_another_on_its_node_alone();
+}
+
+void LoadBalancerTest::an_instance_is_chosen_with_its_message_type() {
+  load_balancer_request_t request{};
+  load_balancer_instance_t instance{};
+  EXPECT_EQ(load_balancer_select_instances(&request, &instance, 1), 0u);
+  EXPECT_EQ(dist_net_error_details().error, DIST_NET_INVALID_ARGUMENT);
+  request.service = "db";
+  request.outstanding_max = 1;
+  ASSERT_EQ(load_balancer_select_instances(&request, &instance, 1), 1u);
+  EXPECT_EQ(instance.node, 3u);
+  EXPECT_EQ(instance.message_type, kServiceMessageTypes + 20);
+  load_balancer_instance_t none{};
+  for (const auto* other : {&none, static_cast<load_balancer_instance_t*>(nullptr)}) {
+    load_balancer_report_instance_result(other, true, 1);
+  }
+  EXPECT_EQ(load_balancer_select_instances(&request, &none, 1), 0u);
+  EXPECT_EQ(dist_net_error_details().error, DIST_NET_WOULD_BLOCK);
+  load_balancer_take_instance_back(&instance);
+  ASSERT_EQ(load_balancer_select_instances(&request, &instance, 1), 1u);
+  load_balancer_report_instance_result(&instance, true, 1'000);
+  std::array<char, 1'024> text{};
+  load_balancer_explain(&request, text.data(), text.size());
+  EXPECT_NE(std::string{text.data()}.find(std::to_string(instance.message_type)),
+            std::string::npos);
+  request.except = LOAD_BALANCER_NODE(3);
+  EXPECT_EQ(load_balancer_select_instances(&request, &instance, 1), 0u);
+  EXPECT_EQ(dist_net_error_details().error, DIST_NET_NOT_CONNECTED);
+}
+
+// With the functions that name only a node.
+void LoadBalancerTest::a_failing_service_leaves_another_on_its_node_alone() {
+  std::thread([] {  // without the requests that the other cases have left open
+    const load_balancer_request_t failing{.service = "thumbnails"}, db{.service = "db"};
+    for (int i = 0; i < 6; ++i) {
+      raft_node_id_t node = 0;
+      ASSERT_EQ(load_balancer_select(&failing, &node, 1), 1u);
+      load_balancer_report_request_result(node, node != 3, 1'000);
+    }
+    EXPECT_EQ(choose(failing, 10), (Chosen{0, 10, 0, 0}));
+    EXPECT_EQ(choose(db, 10), (Chosen{0, 0, 0, 10}));
+    EXPECT_EQ(choose({.among = LOAD_BALANCER_NODE(3)}, 1), (Chosen{0, 0, 0, 1}));
+  })
+      .join();
 }
 
 void LoadBalancerTest::work_for_a_service_goes_to_its_nodes() {

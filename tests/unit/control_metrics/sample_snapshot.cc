@@ -261,6 +261,7 @@ std::unique_ptr<MetricsSnapshot> attached_node() {
                       .malformed = 91};
   snapshot->balance = {.decisions = {11, 12, 13, 14, 15}, .members = 2};
   snapshot->balance.health[1] = NodeHealth::kOut;
+  snapshot->balance.services = {{"inference", {3, 2, 1, 0}, 16, 17}};
   fill_node(snapshot->report);
   fill_consensus(snapshot->report.consensus);
   snapshot->report.consensus.agreement = {

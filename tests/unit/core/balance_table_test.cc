@@ -20,21 +20,19 @@ using Hash = std::vector<std::uint8_t>;
 
 // Every part of a version names the same node.
 void publish(BalanceTable& table, std::uint8_t node) {
-  const auto nodes = std::make_unique<BalanceNodes>();
+  const auto nodes = std::make_unique<BalancePool>();
   nodes->hash_version =
       table.write_hash(std::span<const std::uint8_t, kHashEntries>{Hash(kHashEntries, node)});
   nodes->known = nodes->usable = nodes->near = balance_bit(node - 1u);
-  nodes->schedule_length = kScheduleMax;
-  nodes->schedule.fill(node);
-  nodes->nodes.fill({.share = 1, .load = static_cast<float>(node)});
+  nodes->rounds.fill(nodes->known);
+  nodes->rows.fill({.share = 1, .load = static_cast<float>(node)});
   table.write(*nodes);
 }
 
-bool is_whole(const BalanceNodes& nodes) {
-  const std::uint8_t node = nodes.schedule.front();
-  return nodes.usable == balance_bit(node - 1u) &&
-         std::ranges::count(nodes.schedule, node) == std::ssize(nodes.schedule) &&
-         std::ranges::all_of(nodes.nodes, [node](const BalanceNode& row) {
+bool is_whole(const BalancePool& nodes) {
+  const int node = std::countr_zero(nodes.usable) + 1;
+  return std::ranges::count(nodes.rounds, nodes.usable) == std::ssize(nodes.rounds) &&
+         std::ranges::all_of(nodes.rows, [node](const BalanceRow& row) {
            return row.load == static_cast<float>(node);
          });
 }
@@ -47,18 +45,19 @@ TEST(BalanceTable, NobodyUsesHalfATable) {
   const auto read = [&](std::uint64_t seed) {
     BalanceResults results;
     const auto caller = std::make_unique<BalanceCaller>(results, seed);
-    const auto nodes = std::make_unique<BalanceNodes>();
+    const auto nodes = std::make_unique<BalancePool>();
     // A copy fails where the writer is interrupted in the middle of its own.
     while (!table->read(*nodes)) std::this_thread::yield();
-    caller->adopt(*nodes);
+    caller->adopt(*nodes, {});
     while (!is_over) {
       if (!caller->has_version(table->version()) && table->read(*nodes)) {
         if (!is_whole(*nodes)) ++halves;
-        caller->adopt(*nodes);
+        caller->adopt(*nodes, {});
       }
       const std::uint64_t usable = caller->nodes().usable;
-      const std::uint32_t turn = caller->round_robin();
-      const std::uint32_t hashed = caller->consistent_hash(*table, &seed, sizeof seed);
+      const std::uint32_t turn = caller->choose(BalanceAlgorithm::kRoundRobin);
+      const std::uint32_t hashed =
+          caller->consistent_hash(*table, BalanceCaller::hash_key(&seed, sizeof seed));
       ++seed;
       if (turn == 0 || (usable & balance_bit(turn - 1)) == 0) ++unusable;
       // It may have taken over a later table meanwhile.
@@ -84,27 +83,22 @@ TEST(BalanceTable, AReaderThatSleptFindsAReplacedHashAgain) {
   publish(*table, 1);
   BalanceResults results;
   const auto caller = std::make_unique<BalanceCaller>(results, 1);
-  const auto nodes = std::make_unique<BalanceNodes>();
+  const auto nodes = std::make_unique<BalancePool>();
   ASSERT_TRUE(table->read(*nodes));
-  caller->adopt(*nodes);
+  caller->adopt(*nodes, {});
   for (std::uint8_t node = 2; node <= 4; ++node) publish(*table, node);
-  EXPECT_EQ(caller->consistent_hash(*table, "key", 3), 4u);
+  EXPECT_EQ(caller->consistent_hash(*table, BalanceCaller::hash_key("key", 3)), 4u);
 }
 
 TEST(BalanceTable, LeadsNoReaderPastItsEnds) {
   const auto table = std::make_unique<BalanceTable>();
-  const auto nodes = std::make_unique<BalanceNodes>();
+  const auto nodes = std::make_unique<BalancePool>();
   nodes->hash_version =
       table->write_hash(std::span<const std::uint8_t, kHashEntries>{Hash(kHashEntries, 200)});
   nodes->known = nodes->usable = nodes->near = ~std::uint64_t{0};
-  nodes->schedule_length = 1'000'000;
-  nodes->schedule.fill(200);
-  nodes->schedule.front() = 0;
   table->write(*nodes);
   ASSERT_TRUE(table->read(*nodes));
-  EXPECT_EQ(nodes->schedule_length, kScheduleMax);
-  std::uint32_t cursor = 0;
-  EXPECT_EQ(next_scheduled(*nodes, cursor, ~std::uint64_t{0}), 0u);
+  EXPECT_EQ(BalanceTurns{}.next(*nodes, kAllMembers), 0u) << "no round has a member";
   EXPECT_EQ(table->hashed(nodes->hash_version, 0), 0u);
 }
 

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "dataplane/client/load_balancer.h"
 #include "dataplane/host/balance_protocol.h"
@@ -20,62 +21,101 @@
 namespace ringroad::host::test {
 namespace {
 
-// As the control process of node 1 writes it, with a service on the nodes 2 and 3.
+constexpr ServiceRef kThumbnails = ServiceRef::of(hash_name("thumbnails"), 0);
+
+// As the control process of node 1 writes it. The service has the slots 20 and 21 on node 2, and 30
+// on node 3. The one in slot 21 gets no work at first.
 class PublishedTable {
  public:
   explicit PublishedTable(const std::string& path) {
     const FileDescriptor file{::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644)};
-    RR_CHECK(file.valid() && ::ftruncate(file.get(), sizeof(BalanceTable)) == 0);
+    RR_CHECK(file.valid() && ::ftruncate(file.get(), sizeof(BalanceFile)) == 0);
     void* at =
-        ::mmap(nullptr, sizeof(BalanceTable), PROT_READ | PROT_WRITE, MAP_SHARED, file.get(), 0);
+        ::mmap(nullptr, sizeof(BalanceFile), PROT_READ | PROT_WRITE, MAP_SHARED, file.get(), 0);
     RR_CHECK(at != MAP_FAILED);
-    table_ = static_cast<BalanceTable*>(at);
-    nodes.known = nodes.usable = nodes.near = 0b111;
-    nodes.schedule[0] = 1;
-    nodes.schedule[1] = 2;
-    nodes.schedule[2] = 3;
-    nodes.schedule_length = 3;
-    services.count = 1;
-    services.services[0] = {"thumbnails", 0b110};
+    file_ = static_cast<BalanceFile*>(at);
+    group.head = {.tag = kThumbnails.tag(),
+                  .groups = 1,
+                  .service = "thumbnails",
+                  .nodes = {1, 2, 1},
+                  .slots = {20, 30, 21}};
+    group.pool.known = 0b111;
+    group.pool.usable = group.pool.near = 0b011;
+    group.pool.rounds.fill(0b111);
     publish();
+    file_->services.write_directory({{{hash_name("thumbnails"), 0}}});
   }
-  ~PublishedTable() { ::munmap(table_, sizeof(BalanceTable)); }
+  ~PublishedTable() { ::munmap(file_, sizeof(BalanceFile)); }
   PublishedTable(const PublishedTable&) = delete;
   PublishedTable& operator=(const PublishedTable&) = delete;
 
   void publish() {
-    table_->write(services);
-    table_->write(nodes);
+    file_->services.write(0, group);
+    BalancePool nodes;
+    file_->nodes.write(nodes);
   }
 
-  BalanceNodes nodes;
-  BalanceServices services;
+  InstanceGroup group;
 
  private:
-  BalanceTable* table_;
+  BalanceFile* file_;
 };
 
-TEST(NodeChooser, FollowsTheTableOnceThereIsOne) {
+struct ChooserTest : testing::Test {
+  using Counts = std::map<std::pair<int, std::uint32_t>, int>;  // by node and slot
+
+  ChooserTest() { chooser.look(seconds(1)); }
+  // Instances have room, but for the one in the slot `full`.
+  Counts choose(int times, std::uint64_t nodes = 0b111, std::uint32_t full = 0,
+                ServiceRef service = kThumbnails) {
+    Counts counts;
+    for (int i = 0; i < times; ++i) {
+      const auto [node, type] = chooser.choose({service, nodes, kServiceMessageTypes + 30}, 0,
+                                               [full](const NodeChooser::Choice& one) {
+                                                 return one.type != kServiceMessageTypes + full;
+                                               });
+      ++counts[{node, node == 0 ? 0 : type - kServiceMessageTypes}];
+    }
+    return counts;
+  }
+
   const TemporaryDirectory directory;
-  const std::string path = directory / "node-1-balance";
-  NodeChooser chooser(path);
-  chooser.look(seconds(1));
-  EXPECT_EQ(chooser.choose(0b110), 2);
-  EXPECT_EQ(chooser.choose(0b110), 2) << "nothing else is known";
-  PublishedTable table(path);
-  chooser.look(seconds(2));
-  EXPECT_EQ(chooser.choose(0b110), 2);
-  EXPECT_EQ(chooser.choose(0b110), 3);
-  EXPECT_EQ(chooser.choose(0b110), 2);
-  EXPECT_EQ(chooser.choose(0), 0);
-  table.nodes.near = 0b001;
+  PublishedTable table{directory / "node-1-balance"};
+  BalancePool& pool = table.group.pool;
+  NodeChooser chooser{directory / "node-1-balance"};
+};
+
+TEST_F(ChooserTest, GivesEachInstanceItsTurnAndItsOwnType) {
+  EXPECT_EQ(choose(6), (Counts{{{2, 20}, 3}, {{3, 30}, 3}}));
+  pool.usable = pool.near = 0b111;
   table.publish();
-  EXPECT_EQ(chooser.choose(0b111), 1);
-  EXPECT_EQ(chooser.choose(0b111), 1) << "near nodes first";
-  EXPECT_EQ(chooser.choose(0b100), 3) << "others if no near one is among them";
-  table.nodes.usable = 0b011;
+  EXPECT_EQ(choose(6), (Counts{{{2, 20}, 2}, {{2, 21}, 2}, {{3, 30}, 2}}));
+  EXPECT_EQ(choose(6, 0b010), (Counts{{{2, 20}, 3}, {{2, 21}, 3}}));
+  EXPECT_EQ(choose(6, 0b010, 20), (Counts{{{2, 21}, 6}})) << "the other one has no room";
+  EXPECT_EQ(choose(6, 0b100, 30), (Counts{{{3, 30}, 6}})) << "none has room";
+  EXPECT_EQ(choose(1, 0b001), (Counts{{{0, 0}, 1}}));
+  EXPECT_EQ(chooser.choose({kThumbnails, 0b110, 7}, 0, [](auto) { return true; }).type, 7u)
+      << "all instances have bound it";
+}
+
+TEST_F(ChooserTest, PrefersNearInstancesAsFarAsTheyCanTakeTheMessages) {
+  pool.usable = 0b111;
+  pool.near = 0b010;
   table.publish();
-  EXPECT_EQ(chooser.choose(0b100), 0) << "it shall get no work";
+  EXPECT_EQ(choose(16), (Counts{{{3, 30}, 16}}));
+  EXPECT_EQ(choose(16, 0b111, 30), (Counts{{{2, 20}, 8}, {{2, 21}, 8}}));
+  pool.spill = 0b101;
+  pool.spill_steps = 12;
+  table.publish();
+  EXPECT_EQ(choose(16), (Counts{{{2, 20}, 6}, {{2, 21}, 6}, {{3, 30}, 4}}));
+}
+
+// A program may also name what does not exist.
+TEST_F(ChooserTest, KeepsTheProgramsFirstNodeIfItsTableLacksTheService) {
+  for (const ServiceRef other : {ServiceRef{}, ServiceRef::of(hash_name("resizing"), 0),
+                                 ServiceRef::of(hash_name("thumbnails"), 5), ServiceRef{~0U}}) {
+    EXPECT_EQ(choose(2, 0b1100, 0, other), (Counts{{{3, 30}, 2}})) << other.word;
+  }
 }
 
 // The library keeps the first table of its process. All cases publish the same service.
@@ -99,6 +139,7 @@ TEST_F(Service, GetsItsMessagesOnTheNodesThatAreFitForThem) {
   EXPECT_EQ(load_balancer_service("thumbnails"), service);
   EXPECT_NE(load_balancer_service("resizing"), service);
   EXPECT_EQ(load_balancer_service(""), 0u);
+  for (int i = 0; i < 100; ++i) EXPECT_NE(load_balancer_service(std::to_string(i).c_str()), 0u);
   EXPECT_EQ(client.send(service, 7, "x"), DIST_NET_NOT_STARTED);
   ASSERT_EQ(load_balancer_init(), DIST_NET_SUCCESS) << dist_net_last_error();
 
@@ -117,10 +158,10 @@ TEST_F(Service, GetsItsMessagesOnTheNodesThatAreFitForThem) {
   };
   using Told = std::map<raft_node_id_t, int>;
   EXPECT_EQ(send_ten(), (Told{{2, 5}, {3, 5}}));
-  table->nodes.usable = 0b011;
+  table->group.pool.usable = 0b001;
   table->publish();
   EXPECT_EQ(send_ten(), (Told{{2, 10}})) << "control took node 3 out";
-  table->nodes.usable = 0b111;
+  table->group.pool.usable = 0b011;
   table->publish();
   node.node.peer(2).connected = false;
   ASSERT_TRUE(eventually([&] { return !is_connected(2); }));
@@ -131,7 +172,7 @@ TEST_F(Service, GetsItsMessagesOnTheNodesThatAreFitForThem) {
 
   EXPECT_EQ(client.send(load_balancer_service("resizing"), 7, "x"), DIST_NET_NO_SUCH_NODE);
   EXPECT_STREQ(dist_net_last_error(), "DIST_NET_NO_SUCH_NODE: no node has the service resizing");
-  EXPECT_EQ(client.send(service + 63, 7, "x"), DIST_NET_NO_SUCH_NODE) << "nobody named it";
+  EXPECT_EQ(client.send(service + 1'000, 7, "x"), DIST_NET_NO_SUCH_NODE) << "nobody named it";
   dist_net_statistics_t statistics;
   ASSERT_EQ(dist_net_get_statistics(client, &statistics), DIST_NET_SUCCESS);
   EXPECT_GE(statistics.messages_sent, 30u);
@@ -206,17 +247,6 @@ TEST_F(StalledService, DoesNotWakeASenderThatWasNotRefused) {
   pollfd events{dist_net_event_fd(client), POLLIN, 0};
   EXPECT_EQ(::poll(&events, 1, 0), 0);
   dist_net_disarm(client);
-}
-
-// A program that asks for more than there is harms nobody.
-TEST(NodeChooser, ChoosesNoNodeThatDoesNotExist) {
-  const TemporaryDirectory directory;
-  PublishedTable table(directory / "node-1-balance");
-  table.nodes.usable = ~std::uint64_t{0};
-  table.publish();
-  NodeChooser chooser(directory / "node-1-balance");
-  chooser.look(seconds(1));
-  EXPECT_EQ(chooser.choose(std::uint64_t{1} << 63), 0);
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-"""Chooses a node for a piece of work, from what the cluster and this program know of the nodes."""
+"""Chooses a node, or an instance of a service, for a piece of work. It goes by what the cluster
+and this program know of them."""
 from __future__ import annotations
 
 import contextlib
@@ -7,10 +8,16 @@ import time
 import typing
 
 from ringroad.errors import NotConnected, RingroadError, TimedOut, last_error
-from ringroad.library import BalancerRequest, load
+from ringroad.library import BalancerInstance, BalancerRequest, load
 
 # Algorithms of load_balancer.h.
 ROUND_ROBIN, LEAST_LOADED, LATENCY, ADAPTIVE, CONSISTENT_HASH = range(5)
+
+
+class Instance(typing.NamedTuple):
+    """Where to send a request."""
+    node: int
+    message_type: int
 
 
 def start(node: int = 0, *, config: str | None = None) -> None:
@@ -32,8 +39,7 @@ def choose(algorithm: int = ADAPTIVE, *, key: bytes = b"", service: str = "",
     and that may not. Raises an error when there is none.
     """
     library, node = load(), ctypes.c_uint32()
-    request = BalancerRequest(algorithm, 0, 0, key or None, len(key), service.encode() or None,
-                              _mask(among), _mask(besides), None)
+    request = _request(algorithm, key=key, service=service, among=among, besides=besides)
     if library.load_balancer_select(request, node, 1) != 1:
         raise last_error(library)
     return node.value
@@ -42,7 +48,7 @@ def choose(algorithm: int = ADAPTIVE, *, key: bytes = b"", service: str = "",
 def report(node: int, seconds: float | None) -> None:
     """How long a chosen node took to answer; None: it failed. Each choice needs one report, or is
     taken back."""
-    load().load_balancer_report_request_result(node, seconds is not None, int((seconds or 0) * 1e9))
+    load().load_balancer_report_request_result(node, *_result(seconds))
 
 
 def take_back(node: int) -> None:
@@ -57,16 +63,54 @@ def chosen(algorithm: int = ADAPTIVE, **choice: typing.Any) -> typing.Iterator[i
 
     What says nothing of the node takes the choice back: no room to send, an interrupted program, a
     cancelled task."""
-    node, begun = choose(algorithm, **choice), time.monotonic()
-    try:
+    if choice.get("service"):
+        with instance(algorithm=algorithm, **choice) as one:
+            yield one.node
+        return
+    node = choose(algorithm, **choice)
+    with _reported(lambda seconds: report(node, seconds), lambda: take_back(node)):
         yield node
+
+
+@contextlib.contextmanager
+def instance(service: str, algorithm: int = ADAPTIVE, *, key: bytes = b"",
+             among: typing.Iterable[int] = (),
+             besides: typing.Iterable[int] = ()) -> typing.Iterator[Instance]:
+    """As chosen(), but for an instance of the service with that type. The result counts for that
+    instance alone."""
+    library, one = load(), BalancerInstance()
+    request = _request(algorithm, key=key, service=service, among=among, besides=besides)
+    if library.load_balancer_select_instances(request, one, 1) != 1:
+        raise last_error(library)
+    with _reported(
+            lambda seconds: library.load_balancer_report_instance_result(one, *_result(seconds)),
+            lambda: library.load_balancer_take_instance_back(one)):
+        yield Instance(one.node, one.message_type)
+
+
+@contextlib.contextmanager
+def _reported(on_result: typing.Callable[[float | None], None],
+              on_nothing: typing.Callable[[], None]) -> typing.Iterator[None]:
+    begun = time.monotonic()
+    try:
+        yield
     except BaseException as error:
         if _is_failure(error):
-            report(node, None)
+            on_result(None)
         else:
-            take_back(node)
+            on_nothing()
         raise
-    report(node, time.monotonic() - begun)
+    on_result(time.monotonic() - begun)
+
+
+def _request(algorithm: int, *, key: bytes, service: str, among: typing.Iterable[int],
+             besides: typing.Iterable[int]) -> BalancerRequest:
+    return BalancerRequest(algorithm, 0, 0, key or None, len(key), service.encode() or None,
+                           _mask(among), _mask(besides), None)
+
+
+def _result(seconds: float | None) -> tuple[bool, int]:
+    return seconds is not None, int((seconds or 0) * 1e9)
 
 
 def _is_failure(error: BaseException) -> bool:

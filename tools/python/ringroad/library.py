@@ -100,6 +100,10 @@ class BalancerRequest(ctypes.Structure):
                 ("among", c_uint64), ("except", c_uint64), ("weights", POINTER(c_float))]
 
 
+class BalancerInstance(ctypes.Structure):
+    _fields_ = [("node", c_uint32), ("message_type", c_uint32), ("reserved", c_uint64 * 2)]
+
+
 class Endpoint(ctypes.Structure):
     _fields_ = [("address", c_char * 64), ("port", c_uint16)]
 
@@ -242,6 +246,10 @@ FUNCTIONS: Functions = {
     "load_balancer_select": (c_uint32, POINTER(BalancerRequest), POINTER(c_uint32), c_uint32),
     "load_balancer_report_request_result": (None, c_uint32, c_bool, c_uint64),
     "load_balancer_take_back": (None, c_uint32),
+    "load_balancer_select_instances": (c_uint32, POINTER(BalancerRequest),
+                                       POINTER(BalancerInstance), c_uint32),
+    "load_balancer_report_instance_result": (None, POINTER(BalancerInstance), c_bool, c_uint64),
+    "load_balancer_take_instance_back": (None, POINTER(BalancerInstance)),
     "service_discovery_init": (c_int, c_uint32, c_char_p),
     "service_discovery_register_service": (c_int, c_char_p, c_char_p, POINTER(Endpoint), c_uint32,
                                            c_char_p),
