@@ -1,7 +1,10 @@
 #include "control/rpc/message.h"
 
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 #include "dataplane/config/fault.h"
+#include "dataplane/config/parse_json.h"
 #include "dataplane/config/strict_json.h"
 
 namespace ringroad::control {
@@ -62,14 +65,59 @@ RpcError RpcError::of(const absl::Status& status) {
   return failed(std::move(text));
 }
 
+void RpcIds::add(char byte) {
+  if (has_ended_) return;
+  const std::int64_t request_depth = is_batch_ ? 2 : 1;
+  if (is_in_string_) {
+    is_in_string_ = is_escaped_ || byte != '"';
+    is_escaped_ = !is_escaped_ && byte == '\\';
+  } else if (byte == '"') {
+    is_in_string_ = true;
+  } else if (byte == '{' || byte == '[') {
+    if (depth_ == 0) is_batch_ = byte == '[';
+    if (++depth_ <= request_depth) {
+      has_id_ = false;
+      return member_.clear();
+    }
+  } else if (byte == '}' || byte == ']') {
+    has_ended_ = depth_ <= 1;
+    if (depth_-- == request_depth) return end_member();
+  } else if (byte == ',' && depth_ == request_depth) {
+    return end_member();
+  } else if (byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n') {
+    return;
+  }
+  if (member_.size() <= kMemberBytesMax) member_ += byte;
+}
+
+void RpcIds::end_member() {
+  const std::string member = std::exchange(member_, {});
+  if (has_id_ || member.size() > kMemberBytesMax) return;
+  const Json object = parse_json("{" + member + "}");
+  Json id = object.is_object() ? object.value("id", Json()) : Json();
+  has_id_ = (id.is_string() || id.is_number()) && ids_.size() <= kRpcRequestsMax;
+  if (has_id_) ids_.push_back(std::move(id));
+}
+
+RpcLine RpcIds::refuse(const RpcError& error) const {
+  if (!has_ended_ || ids_.empty() || ids_.size() > kRpcRequestsMax) {
+    return {.requests = {refused(nullptr, error)}};
+  }
+  RpcLine line{.is_batch = is_batch_};
+  for (const Json& id : ids_) line.requests.push_back(refused(id, error));
+  return line;
+}
+
 RpcLine parse_rpc_line(std::string_view text) {
   RpcLine line;
   ConfigFaults faults("request");
   const Json document = parse_strict_json(text, faults);
   if (!faults.empty()) {
-    line.requests.push_back(
-        refused(nullptr, RpcError::parse(std::string(faults.status().message()))));
-  } else if (!document.is_array()) {
+    RpcIds ids;
+    for (const char byte : text) ids.add(byte);
+    return ids.refuse(RpcError::parse(std::string(faults.status().message())));
+  }
+  if (!document.is_array()) {
     line.requests.push_back(read_request(document));
   } else if (document.empty()) {
     line.requests.push_back(refused(nullptr, RpcError::invalid_request("an empty batch")));

@@ -63,6 +63,25 @@ struct RpcLine {
   std::vector<RpcRequest> requests;
 };
 
+// Finds the ids of requests in a text that cannot be parsed, so that the errors can have them. A
+// client waits for an answer with its id. It takes the text byte by byte, and keeps little of it.
+class RpcIds {
+ public:
+  void add(char byte);
+  // A request with the error for each id. Without any, or if the text has no end: one with null.
+  RpcLine refuse(const RpcError& error) const;
+
+ private:
+  static constexpr std::size_t kMemberBytesMax = 4'096;
+  void end_member();
+
+  std::vector<nlohmann::json> ids_;
+  std::string member_;  // of a request, without the blanks between its words
+  std::int64_t depth_ = 0;
+  bool is_batch_ = false, has_id_ = false, is_in_string_ = false, is_escaped_ = false,
+       has_ended_ = false;
+};
+
 // Never empty: a line without a request becomes one with an error and the id null.
 RpcLine parse_rpc_line(std::string_view line);
 

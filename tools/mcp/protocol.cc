@@ -12,7 +12,6 @@ namespace {
 constexpr char kVersionKey[] = "io.modelcontextprotocol/protocolVersion";
 constexpr char kCapabilitiesKey[] = "io.modelcontextprotocol/clientCapabilities";
 constexpr std::size_t kEchoBytesMax = 100;  // of a client's word in an error
-constexpr std::size_t kOutlineBytesMax = 4'096;
 
 enum class Era { kBoth, kSession, kStateless };
 struct MethodRow {
@@ -131,9 +130,10 @@ Fault too_long() {
           cat("a request has at most ", plural(control::kRpcLineBytesMax, "byte"))};
 }
 
-Request parse_request(std::string_view line) {
+namespace {
+
+Request request_of_line(control::RpcLine read) {
   Request request;
-  control::RpcLine read = control::parse_rpc_line(line);
   if (!read.is_batch) return request_of(std::move(read.requests.front()));
   Json ids = Json::array();
   for (control::RpcRequest& one : read.requests) {
@@ -147,40 +147,28 @@ Request parse_request(std::string_view line) {
   return request;
 }
 
-void RequestLine::add(char byte) {
-  if (is_too_long_) return add_to_outline(byte);
-  text_ += byte;
-  if (text_.size() <= bytes_max_) return;
-  is_too_long_ = true;
-  for (const char earlier : std::exchange(text_, {})) add_to_outline(earlier);
+}  // namespace
+
+Request parse_request(std::string_view line) {
+  return request_of_line(control::parse_rpc_line(line));
 }
 
-void RequestLine::add_to_outline(char byte) {
-  bool is_kept = depth_ <= 1;
-  if (is_in_string_) {
-    is_in_string_ = is_escaped_ || byte != '"';
-    is_escaped_ = !is_escaped_ && byte == '\\';
-  } else if (byte == '"') {
-    is_in_string_ = true;
-  } else if (byte == '{' || byte == '[') {
-    if (++depth_ == 2) byte = '0';
-  } else if (byte == '}' || byte == ']') {
-    --depth_;
-  } else if (byte == ' ' || byte == '\t') {
-    is_kept = false;
-  }
-  if (is_kept && text_.size() < kOutlineBytesMax) text_ += byte;
+void RequestLine::add(char byte) {
+  if (too_long_) return too_long_->add(byte);
+  text_ += byte;
+  if (text_.size() <= bytes_max_) return;
+  too_long_.emplace();
+  for (const char earlier : std::exchange(text_, {})) too_long_->add(earlier);
 }
 
 std::optional<Request> RequestLine::take() {
   const RequestLine line = std::exchange(*this, RequestLine(bytes_max_));
+  if (line.too_long_) {
+    return request_of_line(
+        line.too_long_->refuse({.code = too_long().code, .message = too_long().message}));
+  }
   if (line.text_.find_first_not_of(" \t\r") == std::string::npos) return std::nullopt;
-  Request request = parse_request(line.text_);
-  if (!line.is_too_long_) return request;
-  Request refused;
-  refused.id = request.batch.empty() ? request.id.value_or(nullptr) : Json();
-  refused.fault = too_long();
-  return refused;
+  return parse_request(line.text_);
 }
 
 Json server_info() {

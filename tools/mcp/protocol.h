@@ -75,8 +75,8 @@ struct Request {
 };
 Request parse_request(std::string_view line);
 
-// Collects a line byte by byte. Of a line that is too long it keeps only the outermost object, so
-// that the error can have the request's id. Clients often write the id behind the parameters.
+// Collects a line byte by byte. Of a line that is too long it keeps only the ids, for the errors.
+// Clients often write the id behind the parameters.
 class RequestLine {
  public:
   explicit RequestLine(std::size_t bytes_max = control::kRpcLineBytesMax) : bytes_max_(bytes_max) {}
@@ -86,12 +86,9 @@ class RequestLine {
   std::optional<Request> take();
 
  private:
-  void add_to_outline(char byte);
-
   std::size_t bytes_max_;
-  std::string text_;  // once it is too long: with a 0 for each nested object or array
-  bool is_too_long_ = false, is_in_string_ = false, is_escaped_ = false;
-  std::int64_t depth_ = 0;
+  std::string text_;
+  std::optional<control::RpcIds> too_long_;
 };
 
 // Each is one line without its end.

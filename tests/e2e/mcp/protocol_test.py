@@ -17,6 +17,17 @@ def request(number, method, **params):
     return {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
 
 
+def test_a_request_that_cannot_be_parsed_is_answered_with_its_id(scene: harness.Scene) -> None:
+    Cluster(scene, count=1)
+    cut = request(7, "tools/call", name="write_note", arguments={"name": "a", "text": "cut \ud83d"})
+    batch = [request(8, "ping"), dict(cut, id=9)]
+    script = subprocess.run(command(scene, 1), input=f"{json.dumps(cut)}\n{json.dumps(batch)}\n",
+                            text=True, env=scene.environment, capture_output=True, check=True)
+    one, several = map(json.loads, script.stdout.splitlines())
+    assert one["id"] == 7 and "surrogate" in one["error"]["message"], one
+    assert [(answer["id"], "error" in answer) for answer in several] == [(8, True), (9, True)]
+
+
 def test_http_takes_chunks_and_answers_cancelled_requests(scene):
     Cluster(scene, count=1)
     ann, web = Model(scene, "ann", 1), Listener(scene, "web", 1)

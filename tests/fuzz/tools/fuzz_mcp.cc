@@ -49,7 +49,10 @@ void try_long_line(std::string_view text, const Request& whole) {
   const std::optional<Request> taken = line.take();
   RR_CHECK(!line.take());
   if (!taken || text.size() <= kBytesMax) return;
-  check_line(fault_line(taken->id.value(), taken->fault.value()));
+  for (const Request& one :
+       taken->batch.empty() ? std::span(&*taken, 1) : std::span(taken->batch)) {
+    check_line(fault_line(one.id.value(), one.fault.value()));
+  }
   if (whole.id && !whole.fault && whole.batch.empty() && text.size() <= kOutlineBytesMax)
     RR_CHECK(taken->id == whole.id);
 }
