@@ -1,9 +1,12 @@
 // Texts of faults, pointers and values.
 #include "dataplane/config/fault.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "dataplane/base/utf8.h"
 
 namespace ringroad {
 
@@ -50,13 +53,32 @@ std::string pointer_of(std::span<const JsonStep> steps) {
   return pointer;
 }
 
+// Letters stay as they were typed. What is invisible, or looks like ASCII punctuation, is escaped.
 std::string quoted(const nlohmann::json& value) {
   using Handler = nlohmann::json::error_handler_t;
-  return shortened(value.dump(-1, ' ', true, Handler::replace));
+  const std::string dumped = shortened(value.dump(-1, ' ', false, Handler::replace));
+  std::string shown;
+  for (std::string_view rest = dumped; !rest.empty();) {
+    const auto [point, bytes] = first_character(rest);
+    const std::string character(rest.substr(0, std::max<std::size_t>(bytes, 1)));
+    rest.remove_prefix(character.size());
+    const bool is_letter = (point >= 0xc0 && point < 0x600) || (point >= 0x620 && point < 0x1100) ||
+                           (point >= 0x1e00 && point < 0x2000) ||
+                           (point >= 0x3041 && point < 0x3100) ||
+                           (point >= 0x3400 && point < 0xd7a4);
+    if (point < 0x7f || is_letter) {
+      shown += character;
+    } else {
+      const std::string escaped = nlohmann::json(character).dump(-1, ' ', true, Handler::replace);
+      shown += escaped.substr(1, escaped.size() - 2);
+    }
+  }
+  return shown;
 }
 
 std::string shortened(std::string_view text, std::size_t bytes_max) {
   if (text.size() <= bytes_max) return std::string(text);
+  while (bytes_max > 0 && (text[bytes_max] & 0xc0) == 0x80) --bytes_max;  // not within a character
   return std::string(text.substr(0, bytes_max)) + "...";
 }
 

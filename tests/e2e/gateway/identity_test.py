@@ -202,6 +202,16 @@ def test_it_is_off_until_configured_and_names_what_it_lacks(scene: Scene) -> Non
     assert shut.code == 2 and "no client could come in" in shut.text(), shut.tail()
     wrong = run(gateway=OPEN | {"listen": "127.0.0.1:70000"})
     assert wrong.code == 2 and "is no address and port" in wrong.text(), wrong.tail()
+    one, tokens = "a" * 64, pathlib.Path(scene.path("tokens"))
+    for text, cause in ((f"{one}  -", ":1: expected the client's name"),
+                        (f"{one} *-", ":1: expected the client's name"),
+                        (f"{one} client:anna", ":1: expected the name alone"),
+                        (f'{one} "anna"', ":1: expected the name without quotes"),
+                        (f"{one} #anna", ":1: expected one name"),
+                        (f"{one} anna\n{one} anna\n{one} ben", ":3: an earlier line gives this")):
+        tokens.write_text(text + "\n", "ascii")
+        misread = run(gateway=OPEN | {"listen": "127.0.0.1:0", "tokens_file": str(tokens)})
+        assert misread.code == 2 and cause in misread.text(), misread.tail()
     with socket.create_server(("127.0.0.1", 0)) as other:
         taken = run(gateway=OPEN | {"listen": f"127.0.0.1:{other.getsockname()[1]}"})
     assert taken.code == 1 and "/gateway/listen" in taken.text() and "in use" in taken.text()

@@ -343,6 +343,8 @@ TEST(ConfigFaults, EachWrongValueIsNamedWithWhatWasExpected) {
        "64)"},
       {"/local_node/bind_address", R"("10.0.1.256")",
        R"(n.json: /local_node/bind_address: "10.0.1.256" is not an IP address (like "10.0.1.1"))"},
+      {"/local_node/name", R"("zo\u00eb\u00a0\u009b")",
+       R"(n.json: /local_node/name: "zoë\u00a0\u009b" is not a name (like "node-1"); it has up to 63 of the characters A-Z a-z 0-9 . _ - and begins with a letter or digit)"},
       {"/ports/0/mac", R"("02-00-00-00-00-01")",
        R"(n.json: /ports/0/mac: "02-00-00-00-00-01" is not a MAC address (like "02:52:52:00:00:01"))"},
       {"/ports/0/mac", R"("01:00:00:00:00:01")",

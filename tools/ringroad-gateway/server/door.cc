@@ -11,6 +11,18 @@ namespace {
 
 constexpr std::size_t kTokensBytesMax = 16 << 20;
 
+// What people write by mistake in place of a name. Null: it is none of that.
+const char* mistake_in_client_name(std::string_view name) {
+  if (name == "-" || name.starts_with('*')) {
+    return "expected the client's name after the hash, not the file name that sha256sum prints";
+  }
+  if (name.starts_with("client:") || name.starts_with("user:") || name.starts_with("group:")) {
+    return "expected the name alone; only /rights has \"client:\" before it";
+  }
+  if (name.starts_with('"') || name.starts_with('\'')) return "expected the name without quotes";
+  return name.starts_with('#') ? "expected one name after the hash" : nullptr;
+}
+
 }  // namespace
 
 std::vector<std::string> Door::files_of(const NodeConfig& config) {
@@ -104,7 +116,14 @@ absl::Status Door::read_tokens(const std::string& path) {
               is_hash ? ": expected one name after the hash"
                       : ": expected a token's SHA-256 (64 hex digits), and a name"));
     }
-    tokens_.emplace(hash, words[1]);
+    if (const char* const mistake = mistake_in_client_name(words[1])) {
+      return absl::InvalidArgumentError(cat(path, ":", number, ": ", mistake));
+    }
+    if (const auto known = tokens_.emplace(hash, words[1]).first; known->second != words[1]) {
+      return absl::InvalidArgumentError(
+          cat(path, ":", number, ": an earlier line gives this token to ", printable(known->second),
+              "; fix: a token for each client"));
+    }
   }
   return absl::OkStatus();
 }
