@@ -4,5 +4,8 @@
 //
 // Exit codes: 0 stopped as asked, 1 failed, 2 the command line or the configuration is wrong.
 #include "control/process/control_main.h"
+#include "dataplane/system/program.h"
 
-int main(int argc, char** argv) { return ringroad::control::control_main(argc, argv); }
+int main(int argc, char** argv) {
+  return ringroad::run_main(argc, argv, ringroad::control::control_main);
+}

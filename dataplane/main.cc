@@ -17,6 +17,7 @@
 #include "dataplane/process/runtime.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/program.h"
 #include "dataplane/system/service_notifier.h"
 #include "dataplane/system/spare_descriptor.h"
 #include "dataplane/system/stop_signals.h"
@@ -128,9 +129,7 @@ std::optional<std::uint64_t> heap_budget(const MemoryPlan& memory) {
 
 int run(const NodeConfig& config) {
   const sigset_t signals = block_stop_signals({SIGUSR1, SIGUSR2});
-  signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
-  signal(SIGXFSZ, SIG_IGN);  // a write beyond a limit fails like any other
   ServiceNotifier manager;
   auto runtime = Runtime::create(
       config, {.on_event = [](const std::string& text) { std::cerr << text << std::endl; }});
@@ -163,9 +162,7 @@ int run(const NodeConfig& config) {
   return 0;
 }
 
-}  // namespace
-
-int main(int argc, char** argv) {
+int run_command_line(int argc, char** argv) {
   args::App app{
       "Runs a Ringroad node: drives its port, maintains its links and serves local programs.\n\n"
       "  ringroad-dataplane --config node1.json          run until SIGTERM or ctrl-C\n"
@@ -207,3 +204,7 @@ int main(int argc, char** argv) {
   }
   return run(*config);
 }
+
+}  // namespace
+
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, run_command_line); }

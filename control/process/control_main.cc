@@ -74,7 +74,6 @@ absl::Status take_cpu(const std::optional<std::uint32_t>& wanted) {
 }
 
 int run_process(const std::string& file, const NodeConfig& config) {
-  signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
   if (auto status = take_cpu(config.cpu.control); !status.ok()) return fail(kExitUsage, status);
   asio::io_context loop(1);

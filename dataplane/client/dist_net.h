@@ -19,7 +19,8 @@
  * Processes. An attachment stays with the process that made it. In a child after fork() its calls
  * return DIST_NET_DISCONNECTED and do nothing, whether the child closes it or just ends. Payloads
  * that were received before stay readable there until it is closed. The child may open contexts of
- * its own, or call dist_net_start() again.
+ * its own, or call dist_net_start() again. The library's descriptors never get the numbers of
+ * closed standard streams: it opens /dev/null there, in a way that reading and writing still fail.
  *
  * Outcomes. An accepted message has exactly one outcome: delivered, not sent, no receiver or
  * unknown. DIST_NET_WANT_OUTCOME asks for a report of it; dist_net_statistics_t counts all
@@ -361,7 +362,9 @@ DIST_NET_API dist_net_error_t dist_net_get_missed(dist_net_context_t* context, u
 
 /* Waits for an event: a message, also on a local channel; an outcome; room; a link that comes or
  * goes; a channel to accept. An event since the last wait or disarm returned ends the wait at once.
- * Spins briefly, then sleeps. A negative timeout waits for ever. DIST_NET_TIMEOUT: no event. */
+ * Spins briefly, then sleeps. A negative timeout waits for ever. DIST_NET_TIMEOUT: no event.
+ * Success does not promise an event: a signal's handler also ends the sleep, so that the program
+ * can look at a flag. */
 DIST_NET_API dist_net_error_t dist_net_wait(dist_net_context_t* context, int64_t timeout_us);
 /* How long each dist_net_wait() spins before it sleeps. Unless set, it spins for 50 us, and only
  * while most recent waits were short. Where this process may use no more than two CPUs, that

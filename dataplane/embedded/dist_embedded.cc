@@ -6,6 +6,7 @@
 
 #include "dataplane/client/embedding.h"
 #include "dataplane/embedded/embedded_node.h"
+#include "dataplane/system/standard_streams.h"
 
 struct dist_embedded {
   std::unique_ptr<ringroad::EmbeddedNode> node;
@@ -27,6 +28,9 @@ dist_net_error_t dist_embedded_start(const char* config_file, dist_embedded_log_
                                      dist_embedded_t** node) try {
   if (config_file == nullptr || node == nullptr) {
     return ringroad_private_fail(DIST_NET_INVALID_ARGUMENT, "config_file or node is NULL");
+  }
+  if (!ringroad::hold_standard_streams(O_CLOEXEC)) {
+    return ringroad_private_fail(DIST_NET_UNAVAILABLE, "/dev/null cannot be opened");
   }
   const auto config = ringroad::read_config(config_file);
   if (!config.ok()) return fail_with(DIST_NET_CONFIGURATION, config.status());

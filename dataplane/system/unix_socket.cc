@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "dataplane/base/check.h"
+#include "dataplane/system/standard_streams.h"
 
 namespace ringroad {
 namespace {
@@ -52,6 +53,8 @@ std::optional<UnixAddress> abstract_address(std::string_view name) {
 }
 
 FileDescriptor connect_to(const UnixAddress& address, int type) {
+  // Each of the library's attachments begins here, and opens its other descriptors afterwards.
+  if (!hold_standard_streams(O_CLOEXEC)) return {};
   FileDescriptor socket{::socket(AF_UNIX, type | SOCK_CLOEXEC, 0)};
   if (socket.valid() && ::connect(socket.get(), address.get(), address.size) != 0) {
     const int error = errno;

@@ -17,6 +17,7 @@
 #include "dataplane/config/config.h"
 #include "dataplane/process/runtime.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/program.h"
 #include "hugepages/eal.h"
 #include "tools/ringroad-fabric/control_server.h"
 #include "tools/ringroad-fabric/fabric.h"
@@ -148,8 +149,6 @@ int run(const std::vector<std::string>& paths, const std::string& control_socket
 }  // namespace
 
 int main(int argc, char** argv) {
-  std::signal(SIGPIPE, SIG_IGN);
-  std::signal(SIGXFSZ, SIG_IGN);  // a write beyond a limit fails like any other
   args::App app{
       "Runs a whole cluster in one process: the nodes and the fabric between them. With few\n"
       "CPUs, this is faster than one process per node. All nodes stop together.\n\n"
@@ -166,4 +165,4 @@ int main(int argc, char** argv) {
 
 }  // namespace ringroad::cluster
 
-int main(int argc, char** argv) { return ringroad::cluster::main(argc, argv); }
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, ringroad::cluster::main); }

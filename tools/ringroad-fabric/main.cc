@@ -17,6 +17,7 @@
 #include "dataplane/loop/loop.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/program.h"
 #include "dataplane/system/spare_descriptor.h"
 #include "dataplane/system/text.h"
 #include "drivers/memif/interface.h"
@@ -235,8 +236,6 @@ void declare_run(args::App& app, RunOptions& o) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  // A reader of our output or of a capture may end; the switch goes on.
-  std::signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
   args::App app{"A userspace Ethernet switch over memif that can drop, delay and corrupt frames"};
   app.footer(kExamples);
@@ -262,4 +261,4 @@ int main(int argc, char** argv) {
 
 }  // namespace ringroad::fabric
 
-int main(int argc, char** argv) { return ringroad::fabric::main(argc, argv); }
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, ringroad::fabric::main); }

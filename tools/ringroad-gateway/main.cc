@@ -10,6 +10,7 @@
 #include "dataplane/aead/fips.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/program.h"
 #include "dataplane/system/service_notifier.h"
 #include "dataplane/system/stop_signals.h"
 #include "tools/ringroad-gateway/cluster/services.h"
@@ -161,7 +162,6 @@ absl::StatusOr<bool> serve(Files& files, int stop, ServiceNotifier& notifier) {
 }
 
 int run(Files& files) {
-  signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
   const sigset_t signals = block_stop_signals();
   const FileDescriptor stop{signalfd(-1, &signals, SFD_CLOEXEC)};
@@ -176,9 +176,7 @@ int run(Files& files) {
   return 0;
 }
 
-}  // namespace
-
-int main(int argc, char** argv) {
+int run_command_line(int argc, char** argv) {
   args::App app(
       "The gateway of one Ringroad node. It lets NATS clients, in any language and on any\n"
       "machine, publish, subscribe, send requests, and use streams and key-value buckets.\n\n"
@@ -204,3 +202,7 @@ int main(int argc, char** argv) {
             << "\n";
   return 0;
 }
+
+}  // namespace
+
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, run_command_line); }

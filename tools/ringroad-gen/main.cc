@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "dataplane/system/program.h"
 #include "dataplane/system/prompt_thread.h"
 #include "dataplane/system/stop_signals.h"
 #include "tools/ringroad-gen/application_driver.h"
@@ -47,15 +48,12 @@ int run_traffic(const Options& options, Host& host) {
   return session.finish(host.run(role));
 }
 
-}  // namespace
-
-int main(int argc, char** argv) {
+int run_command_line(int argc, char** argv) {
   const auto parsed = read_options(argc, argv);
   if (const int* code = std::get_if<int>(&parsed)) return *code;
   const Options& options = std::get<Options>(parsed);
   if (!options.report.folder.empty()) return write_report(options.report);
   block_stop_signals();
-  signal(SIGPIPE, SIG_IGN);
   use_exact_timers();
   if (options.mode == Mode::kConsensus) return run_consensus(options);
   const auto host =
@@ -63,3 +61,7 @@ int main(int argc, char** argv) {
   if (host.ok()) return run_traffic(options, **host);
   return fail(options.is_inline ? kExitUsage : exit_code_of(host.status()), host.status());
 }
+
+}  // namespace
+
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, run_command_line); }

@@ -4,6 +4,7 @@
 #include <iostream>
 
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/program.h"
 #include "tools/ringroad-kernels/commands.h"
 
 namespace {
@@ -29,10 +30,7 @@ constexpr char kEnd[] = R"(Examples:
 Exit codes:
   0 ok   1 a kernel failed the check   2 wrong usage, or invalid RINGROAD_KERNELS)";
 
-}  // namespace
-
-int main(int argc, char** argv) {
-  std::signal(SIGPIPE, SIG_IGN);  // `| head` is no error
+int run_command_line(int argc, char** argv) {
   bool is_json = false, checks = false, measures = false;
   args::App app{kAbout, "ringroad-kernels"};
   app.footer(kEnd);
@@ -48,3 +46,7 @@ int main(int argc, char** argv) {
   if (measures) return measure(all_kernels(), is_json, std::cout);
   return list(kernels_request("auto"), is_json, std::cout, std::cerr);
 }
+
+}  // namespace
+
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, run_command_line); }

@@ -5,6 +5,7 @@
 
 #include "consensus/log/posix_file_system.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/program.h"
 #include "tools/ringroad-log/backup_commands.h"
 #include "tools/ringroad-log/commands.h"
 #include "tools/ringroad-log/founding_commands.h"
@@ -137,10 +138,7 @@ int run(Command command, const Options& options) {
   return code;
 }
 
-}  // namespace
-
-int main(int argc, char** argv) {
-  std::signal(SIGPIPE, SIG_IGN);  // `| head` is no error
+int run_command_line(int argc, char** argv) {
   Options options;
   ringroad::args::App app{kAbout, "ringroad log"};
   app.footer(kEnd);
@@ -173,3 +171,7 @@ int main(int argc, char** argv) {
   if (verify_command->parsed()) return run(verify, options);
   return run(export_entries, options);
 }
+
+}  // namespace
+
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, run_command_line); }

@@ -11,6 +11,7 @@
 #include "dataplane/host/spin.h"
 #include "dataplane/loop/loop.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/program.h"
 #include "dataplane/system/stop_signals.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-fabric/control_server.h"
@@ -45,7 +46,6 @@ absl::Status run(const CardsOptions& options, const std::string& control_socket)
 }  // namespace
 
 int main(int argc, char** argv) {
-  std::signal(SIGPIPE, SIG_IGN);
   args::App app{
       "A userspace Ethernet switch over DPDK's virtual cards, until SIGINT or SIGTERM.\n"
       "\n"
@@ -71,4 +71,4 @@ int main(int argc, char** argv) {
 
 }  // namespace ringroad::fabric
 
-int main(int argc, char** argv) { return ringroad::fabric::main(argc, argv); }
+int main(int argc, char** argv) { return ringroad::run_main(argc, argv, ringroad::fabric::main); }

@@ -54,8 +54,6 @@ ExitCode run_words(Session& session, const std::vector<std::string>& words) {
 }
 
 int run_program(int argc, char** argv) {
-  if (!open_standard_streams()) return static_cast<int>(ExitCode::kFailed);
-  signal(SIGPIPE, SIG_IGN);
   int stopped_by = 0;
   ExitCode code = ExitCode::kOk;
   {

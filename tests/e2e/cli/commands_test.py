@@ -362,7 +362,9 @@ def test_output_that_cannot_be_written_is_a_failure(scene):
 def test_closed_streams_hang_nobody(scene):
     cli = Cli(scene)
     process = scene.run("/bin/bash", "-c", f"{cli.program} node show <&- >&- 2>&-")
-    assert process.code == 0, process.tail()
+    assert process.code == 1, process.tail()
+    process = scene.run("/bin/bash", "-c", f"{cli.program} node show <&- 2>&-")
+    assert process.code == 0 and process.out, process.tail()
 
 
 def test_pings_are_counted_and_lost_ones_exit_6(scene):

@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "dataplane/system/file_descriptor.h"
+#include "dataplane/system/program.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::cli {
@@ -61,7 +62,7 @@ pid_t start_handler(const std::string& command, const Message& job, const Standa
   sigemptyset(&none);
   ::setpgid(0, 0);
   ::prctl(PR_SET_PDEATHSIG, SIGTERM);
-  (void)std::signal(SIGPIPE, SIG_DFL);
+  for (const int number : kWriteSignals) (void)std::signal(number, SIG_DFL);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
   for (int i = 0; i < 3; ++i) ::dup2(files[i].get(), i);
   ::execle("/bin/sh", "sh", "-c", command.c_str(), nullptr, variables.data());

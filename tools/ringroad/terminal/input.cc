@@ -22,7 +22,7 @@ absl::StatusOr<std::string> read_standard_input(Session& session, std::size_t by
     const ssize_t n = read(STDIN_FILENO, bytes.data(), bytes.size());
     if (n == 0) return input;
     if (n < 0) {
-      if (errno == EINTR) continue;
+      if (errno == EINTR || errno == EAGAIN) continue;
       return absl::InternalError(cat("standard input: ", std::strerror(errno)));
     }
     input.append(bytes.data(), static_cast<std::size_t>(n));

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstring>
 
+#include "dataplane/system/program.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::cli {
@@ -36,7 +37,7 @@ absl::StatusOr<int> run_and_wait(std::vector<std::string> command) {
   sigset_t signals;
   sigemptyset(&signals);
   posix_spawnattr_setsigmask(&attributes, &signals);
-  sigaddset(&signals, SIGPIPE);
+  for (const int number : kWriteSignals) sigaddset(&signals, number);
   posix_spawnattr_setsigdefault(&attributes, &signals);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
   pid_t child = 0;
@@ -54,10 +55,10 @@ absl::Status replace_process(std::vector<std::string> command) {
   sigset_t none, blocked;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, &blocked);
-  const auto on_broken_pipe = signal(SIGPIPE, SIG_DFL);
+  for (const int number : kWriteSignals) (void)std::signal(number, SIG_DFL);
   execvp(argv[0], argv.data());
   const int error = errno;
-  signal(SIGPIPE, on_broken_pipe);
+  for (const int number : kWriteSignals) (void)std::signal(number, SIG_IGN);
   sigprocmask(SIG_SETMASK, &blocked, nullptr);
   return did_not_start(command[0], error);
 }

@@ -1,6 +1,5 @@
 #include "tools/ringroad/terminal/output.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -13,14 +12,6 @@
 #include "dataplane/system/text.h"
 
 namespace ringroad::cli {
-
-bool open_standard_streams() {
-  for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
-    // A new descriptor is the lowest that is free, and those below are open.
-    if (fcntl(stream, F_GETFD) < 0 && open("/dev/null", O_RDWR) != stream) return false;
-  }
-  return true;
-}
 
 Output::Output(int descriptor, Interrupts& interrupts)
     : descriptor_(descriptor), interrupts_(interrupts), is_terminal_(isatty(descriptor) == 1) {}

@@ -10,10 +10,6 @@
 
 namespace ringroad::cli {
 
-// Opens /dev/null in place of each standard stream that is closed. Otherwise a descriptor of our
-// own could take its number, and get that stream's output. False when that cannot be done.
-[[nodiscard]] bool open_standard_streams();
-
 class Output {
  public:
   Output(int descriptor, Interrupts& interrupts);
