@@ -34,13 +34,18 @@ Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now,
       session_(config_, sink, statistics_, prng, memory_.get(), now),
       liveness_(config.dead_after, config.keepalive_interval),
       path_(config_, *this, statistics_, memory_.get()),
-      sender_(config_, sink, statistics_, path_, memory_.get()),
+      sender_(config_, sink, statistics_, path_),
       receiver_(config_, sink, statistics_, memory_.get()),
       acks_(config_, statistics_, path_, receiver_, sink.ring_shares()) {
   RR_CHECK(config_.frame_bytes_max >= kFrameBytesMaxLeast &&
            config_.frame_bytes_max <= kFrameBytesMax);
   RR_CHECK(config_.lane < kLanesMax);
   RR_CHECK(config_.message_bytes_max <= kMessageBytesMaxLimit);
+  // In turns, so that the bits which a quiet link writes, those of priority 0, share one page.
+  for (std::size_t p = 0; p < kPriorities; ++p) {
+    sender_.add_stream(memory_.get());
+    receiver_.add_stream(memory_.get());
+  }
 }
 
 // ---- messages ----

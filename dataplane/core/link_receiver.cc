@@ -27,11 +27,12 @@ LinkReceiver::LinkReceiver(const LinkConfig& config, LinkSink& sink, LinkStatist
       held_(config.held_frames_max, config.copied_frames_max, config.frame_bytes_max, memory),
       pieces_(config.kept_frames_max() * kFrameFragmentsMax, memory),
       gathered_(config.kept_frames_max(), memory) {
-  const std::uint64_t bytes = window_bytes(config), bytes_max = config.window_bytes_max;
   streams_.reserve(kPriorities);  // at start
-  for (std::size_t p = 0; p < kPriorities; ++p) {
-    streams_.emplace_back(config.window_messages, bytes, bytes_max, memory);  // at start
-  }
+}
+
+void LinkReceiver::add_stream(TableMemory* memory) {
+  const std::uint64_t bytes = window_bytes(config_), bytes_max = config_.window_bytes_max;
+  streams_.emplace_back(config_.window_messages, bytes, bytes_max, memory);  // at start
 }
 
 LinkReceiver::~LinkReceiver() { end(); }

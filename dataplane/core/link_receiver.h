@@ -26,6 +26,8 @@ class LinkReceiver {
   ~LinkReceiver();
   LinkReceiver(const LinkReceiver&) = delete;
   LinkReceiver& operator=(const LinkReceiver&) = delete;
+  // Once for each priority, before any other call.
+  void add_stream(TableMemory* memory);
 
   // The peer's frames have at most `frame_bytes`. It gets its first grants.
   [[gnu::cold]] void begin(std::uint32_t frame_bytes, std::uint32_t trailer_bytes);

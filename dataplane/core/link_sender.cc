@@ -20,17 +20,18 @@ union Told {
 }  // namespace
 
 LinkSender::LinkSender(const LinkConfig& config, LinkSink& sink, LinkStatistics& statistics,
-                       LinkPath& path, TableMemory* memory)
+                       LinkPath& path)
     : path_(path),
       statistics_(statistics),
       sink_(sink),
       config_(config),
       queue_limit_(std::uint64_t{4} * config.message_bytes_max, config.queue_bytes_ample) {
   streams_.reserve(kPriorities);  // at start
-  const std::uint32_t fragments = config.flight_frames_max * kFrameFragmentsMax * 2;
-  for (std::size_t p = 0; p < kPriorities; ++p) {
-    streams_.emplace_back(config.queue_messages_max, fragments, memory);  // at start
-  }
+}
+
+void LinkSender::add_stream(TableMemory* memory) {
+  const std::uint32_t fragments = config_.flight_frames_max * kFrameFragmentsMax * 2;
+  streams_.emplace_back(config_.queue_messages_max, fragments, memory);  // at start
 }
 
 void LinkSender::end(bool is_told_all) {

@@ -21,8 +21,9 @@ inline constexpr std::uint8_t kUrgentPriorityMax = 3;
 
 class LinkSender {
  public:
-  LinkSender(const LinkConfig& config, LinkSink& sink, LinkStatistics& statistics, LinkPath& path,
-             TableMemory* memory);
+  LinkSender(const LinkConfig& config, LinkSink& sink, LinkStatistics& statistics, LinkPath& path);
+  // Once for each priority, before any other call.
+  void add_stream(TableMemory* memory);
 
   // After the path has begun.
   [[gnu::cold]] void begin(const HelloRecord& peer_limits);
