@@ -234,7 +234,10 @@ absl::Status EthdevPort::set_up_queues() {
   if (const int error = calls.adjust_descriptors(device, &receive, &transmit); error != 0) {
     return failed("sizing its queues", error, "choose another kind of port");
   }
-  if (options_.is_card && !started_) capabilities_.card_ring_packets = receive;
+  // A full ring of these two holds the sender back, and their descriptors are not its size.
+  const bool is_virtual =
+      capabilities_.driver == "net_vhost" || capabilities_.driver == "net_virtio_user";
+  if (options_.is_card && !is_virtual && !started_) capabilities_.card_ring_packets = receive;
   // The default stands for "as far as the card allows".
   const std::uint16_t wanted = options_.card_descriptors, got = std::min(receive, transmit);
   if (wanted > Options{}.card_descriptors && got < wanted) {

@@ -36,7 +36,7 @@ struct PortCapabilities {
   bool is_relayed = false;          // its packets pass another io lcore, which wakes this one
   bool is_socket = false;           // the kernel routes its packets, which are UDP only
   std::uint32_t receive_buffer_bytes = 0;  // of each socket
-  std::uint32_t card_ring_packets = 0;     // that each receive queue of a card holds
+  std::uint32_t card_ring_packets = 0;     // of each receive queue, if it drops further ones
   Nanos card_hold{};                       // the card may hide a received packet for so long
   std::uint64_t link_bits_per_s = 0;       // 0: not known or not meaningful
   // Settings of the configuration that the device lacks, in words. Empty: it has all.

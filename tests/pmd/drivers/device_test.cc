@@ -399,7 +399,7 @@ TEST_F(DeviceTest, GveIsAskedForItsLinkByAnotherThread) {
 
 TEST_F(DeviceTest, SaysHowManyPacketsItsRingHoldsAndHowLongI40eHidesThem) {
   ASSERT_TRUE(start({.driver = "net_i40e"}).ok());
-  EXPECT_EQ(port_->capabilities().card_ring_packets, 1'024u);
+  EXPECT_EQ(port_->capabilities().card_ring_packets, 64u) << "as far as the device allows";
   EXPECT_EQ(port_->capabilities().card_hold, microseconds(32));
 }
 

@@ -175,6 +175,7 @@ TEST_F(VhostTest, CarriesPacketsBothWaysOnEachNegotiatedQueue) {
     EXPECT_EQ(port->queue_count(), kQueues);
     EXPECT_EQ(port->capabilities().shortfall, "");
     EXPECT_EQ(port->capabilities().link_bits_per_s, 0u) << "memory has no speed of its own";
+    EXPECT_EQ(port->capabilities().card_ring_packets, 0u) << "a full ring drops nothing";
   }
   EXPECT_TRUE(virtio_->capabilities().is_read_by_core) << "the other end copies from its buffers";
   EXPECT_FALSE(vhost_->capabilities().is_read_by_core) << "it copies what it sends itself";

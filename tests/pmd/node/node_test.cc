@@ -467,6 +467,27 @@ TEST_F(NodePair, OnACardEachFrameHasItsOwnTimeAndDoesNotWaitForASlowBurst) {
   EXPECT_EQ(tap.gone, 4u);
 }
 
+class NodePairOnCards : public NodePair {
+  NodeConfig config_of(std::uint16_t self, std::uint16_t peer) override {
+    ports_[self - 1]->pose_as_card(8);
+    NodeConfig config = node_config(self, peer);
+    config.ports.front().kind = PortKind::kNic;
+    return config;
+  }
+};
+
+TEST_F(NodePairOnCards, ASenderKeepsToItsShareOfThePeersRing) {
+  ASSERT_TRUE(connect_and_bind());
+  (void)run_until([] { return false; }, milliseconds(5));
+  OutboundMessage message = message_to(2, std::string(8'000, 'r'), 0);
+  message.priority = Priority{0};  // which needs no credit
+  for (; message.token < 20; ++message.token)
+    ASSERT_EQ(nodes_[0]->sender().send(message), SendResult::kAccepted);
+  nodes_[0]->poll(now_);
+  EXPECT_EQ(cable_->direction[1].size(), 4u) << "a quarter of the ring, and two for this priority";
+  EXPECT_TRUE(run_until([&] { return endpoints_[0].outcomes.size() == 20; }));
+}
+
 TEST_F(NodePair, ANodeWithoutBuffersLooksAgainSoon) {
   ASSERT_TRUE(connect_and_bind());
   std::vector<rte_mbuf*> taken;

@@ -94,7 +94,10 @@ class PatchPort final : public SingleQueuePort {
     committed_.clear();
   }
   std::uint64_t built_in_place = 0;
-  void pose_as_card() { capabilities_.kind = "nic"; }
+  void pose_as_card(std::uint32_t ring_packets = 0) {
+    capabilities_.kind = "nic";
+    capabilities_.card_ring_packets = ring_packets;
+  }
 
   std::uint32_t service(Nanos) override {
     if (on_service) on_service();
