@@ -27,6 +27,7 @@ COLUMNS: dict[str, tuple[str, typing.Callable[[typing.Any], str]]] = {
     "msgs_per_s": ("a second", measure.quantity), "p99_ns": ("p99", _nanoseconds),
     "cpu_share": ("sender's CPU", "{:.0%}".format), "choice_ns": ("a choice", _nanoseconds),
     "busiest": ("busiest node", "{:.2f} x".format), "up_seconds": ("up in", "{:.0f} s".format),
+    "node_ns": ("a node", _nanoseconds), "instance_ns": ("an instance", _nanoseconds),
     "idle_percent": ("idle, a node", "{:.2f} %".format),
     "resident_bytes": ("a dataplane", lambda value: f"{value / 2**20:.0f} MB"),
     "limit_per_s": ("limit", measure.quantity), "limit_ns": ("limit", _nanoseconds),
@@ -101,8 +102,19 @@ def by_algorithm(context: Context) -> Rows:
                "limit_ns": limit}
 
 
+def by_service(context: Context) -> Rows:
+    """One thread chooses among five of equal speed, while the registry is full of services.
+    a node: as in the table balancing
+    an instance: of a service, which is found by its name for each choice"""
+    for number, (name, _) in enumerate(figures.ALGORITHMS):
+        words = ("balance_choice", "--algorithm", number, "--nodes", 5, "--services", 10_000,
+                 "--cpu", context.cpus[0], "--seconds", context.seconds)
+        yield {"algorithm": name, "node_ns": measure.run(context, *words)["value"],
+               "instance_ns": measure.run(context, *words, "--instances")["value"]}
+
+
 TABLES = {"size": by_size, "operation": by_operation, "nodes": by_nodes, "balancing": by_algorithm,
-          "instructions": instructions.table, "shapes": shapes.table}
+          "services": by_service, "instructions": instructions.table, "shapes": shapes.table}
 
 
 def print_table(name: str, context: Context) -> None:

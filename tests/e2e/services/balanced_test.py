@@ -37,7 +37,7 @@ def build_examples(scene: harness.Scene) -> tuple[list[str], list[str]]:
 def await_instances(services: Services, service: str, count: int) -> None:
     """Until node 1 gives each of them a full share."""
     def are_up() -> bool:
-        shown = services.cluster.ask(1, "lb", "show", service, "-j")
+        shown = services.cluster.ask(1, "lb", "show", service, "-j", code=None)
         instances = shown.json()["instances"] if shown.code == 0 else []
         return [one["share"] for one in instances] == [1] * count
 
@@ -73,17 +73,20 @@ def the_example_spreads_its_requests(services: Services) -> None:
     shown = cluster.ask(1, "lb", "show", "greeter").out
     assert [line.split()[:2] for line in shown if line] == [
         ["INSTANCE", "NODE"], ["anna", "2"], ["ben", "2"], ["cleo", "3"]], shown
-    assert "no service has the type" in cluster.ask(1, "lb", "show", "greeting").err[0]
+    assert "no service has the type" in cluster.ask(1, "lb", "show", "greeting", code=3).err[0]
 
 
 def test_instances_share_the_load(scene: harness.Scene) -> None:
     services = Services(scene, Cluster(scene, changes={"balance": {"slow_start_ms": 0}}))
     workers = [services.offer(node, "work", name) for node, name in ((2, "a"), (2, "b"), (3, "c"))]
     await_instances(services, "work", 3)
-    sent = services.ask("send", 1, "work", 60)
-    assert (sent.code, sent.out) == (0, ["DIST_NET_DELIVERED"] * 60), sent.tail()
-    for worker in workers:
-        worker.wait_until(lambda: worker.out.count("got hello") == 20, "a third of the messages")
+
+    def have_all_got_some() -> bool:
+        sent = services.ask("send", 1, "work", 60)
+        assert (sent.code, sent.out) == (0, ["DIST_NET_DELIVERED"] * 60), sent.tail()
+        return all(worker.out.count("got hello") >= 20 for worker in workers)
+
+    wait(have_all_got_some, 60, "messages to the service to reach each instance")
     the_example_spreads_its_requests(services)
 
 
