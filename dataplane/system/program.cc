@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <iostream>
 
 #include "dataplane/system/standard_streams.h"
 
@@ -16,6 +17,25 @@ bool has_output_lost_its_reader() {
   return ::poll(&output, 1, 0) > 0 && (output.revents & (POLLERR | POLLHUP)) != 0;
 }
 
+// With the usual buffer, std::cerr drops everything after its first failure. A daemon would stay
+// silent for good because its disk was full once.
+class ErrorStream final : public std::streambuf {
+  std::streamsize xsputn(const char* text, std::streamsize size) override {
+    for (std::streamsize done = 0; done < size;) {
+      const ssize_t written =
+          ::write(STDERR_FILENO, text + done, static_cast<std::size_t>(size - done));
+      if (written == 0 || (written < 0 && errno != EINTR)) break;
+      if (written > 0) done += written;
+    }
+    return size;
+  }
+  int_type overflow(int_type character) override {
+    const char one = traits_type::to_char_type(character);
+    if (character != traits_type::eof()) xsputn(&one, 1);
+    return traits_type::not_eof(character);
+  }
+};
+
 }  // namespace
 
 int run_main(int argc, char** argv, int (*main)(int, char**)) {
@@ -25,6 +45,8 @@ int run_main(int argc, char** argv, int (*main)(int, char**)) {
   sigset_t none;
   sigemptyset(&none);
   pthread_sigmask(SIG_SETMASK, &none, nullptr);
+  static auto* const kErrors = new ErrorStream;  // never freed, since destructors may write
+  std::cerr.rdbuf(kErrors);
 
   const int code = main(argc, argv);
 

@@ -11,6 +11,7 @@ inline constexpr int kWriteSignals[] = {SIGPIPE, SIGXFSZ};
 
 // Returns the exit code of `main`. Before it runs, closed standard streams are held, no
 // signal is blocked, kWriteSignals are ignored, and children's exit codes can be waited for.
+// std::cerr loses only the texts that cannot be written, and not all later ones.
 // If std::cout or stdout could not be written, it says so, and 0 becomes 1. A reader that has left,
 // as with "| head", is no error.
 int run_main(int argc, char** argv, int (*main)(int, char**));

@@ -3,8 +3,10 @@
 signals. Nothing is lost, and nothing fails or succeeds by accident."""
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
+import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -22,7 +24,7 @@ ODD_SIGNALS = (sys.executable, INHERITING, "signals")
 
 
 def nothing_is_acknowledged_without_its_output(sh: Shell) -> None:
-    sh.run("seq 3 | ringroad queue submit work && ringroad queue declare work --attempts 9")
+    sh.run("seq 3 | ringroad queue submit work && ringroad queue declare work --attempts 2")
     sh.run("ringroad topic declare log && seq 3 | ringroad topic publish log")
     follow = "ringroad topic follow log --follower mail --from beginning -c 3"
     for command in ("ringroad queue take work -c 3", follow):
@@ -62,13 +64,31 @@ def daemons_work_without_streams_and_stop_when_asked(scene: harness.Scene,
     daemons = [scene.start(program, *ODD_SIGNALS, "sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh",
                            *programs.node(scene.build, program, cluster.configs[1]))
                for program in (programs.DATAPLANE, programs.CONTROL)]
-    harness.wait(lambda: cluster.ask(1, "registry", "get", "key").out == ["kept"]
-                 and cluster.ask(1, "lb", "show").code == 0, 60, "the node to answer")
+    harness.wait(lambda: cluster.ask(1, "registry", "get", "key", code=None).out == ["kept"]
+                 and cluster.ask(1, "lb", "show", code=None).code == 0, 60, "the node to answer")
     for daemon in daemons:
         streams = [os.readlink(f"/proc/{daemon.child.pid}/fd/{number}") for number in range(3)]
         assert streams == ["/dev/null"] * 3, streams
         daemon.kill(signal.SIGTERM)
         assert daemon.finish() == 0
+
+
+def a_daemon_logs_again_when_there_is_space(scene: harness.Scene, cluster: Cluster) -> None:
+    reading, writing = os.pipe2(os.O_NONBLOCK)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            os.write(writing, b".")
+    with open(reading, "rb") as log, subprocess.Popen(
+            programs.node(scene.build, programs.DATAPLANE, cluster.configs[1]), stderr=writing,
+            env=scene.environment) as daemon:
+        try:
+            harness.wait(lambda: cluster.ask(1, "registry", "get", "key", code=None).code == 0, 60,
+                         "the node to answer")
+            log.read()
+        finally:
+            daemon.terminate()
+            os.close(writing)
+        assert daemon.wait(60) == 0 and log.read(), "its counters"
 
 
 def test_programs_do_not_depend_on_what_they_inherit(scene: harness.Scene) -> None:
@@ -82,6 +102,7 @@ def test_programs_do_not_depend_on_what_they_inherit(scene: harness.Scene) -> No
     library = scene.run(sys.executable, INHERITING, "library", seconds=120)
     assert (library.code, library.out) == (0, ["done"]), library.tail()
     daemons_work_without_streams_and_stop_when_asked(scene, cluster)
+    a_daemon_logs_again_when_there_is_space(scene, cluster)
 
 
 if __name__ == "__main__":

@@ -111,6 +111,9 @@ absl::StatusOr<ExitCode> open_and_work(Session& session, const AgentPlan& plan,
 }  // namespace
 
 absl::StatusOr<ExitCode> run_agent(Session& session, const AgentPlan& plan, const AgentWork& work) {
+  // Before a job is taken, which would lose an attempt.
+  if (auto status = session.out.check_writable(); plan.ends_with_reader && !status.ok())
+    return status;
   const auto code = open_and_work(session, plan, work);
   // Only now, since a second signal may come while the agent closes. timeout(1) sends two.
   if (plan.is_endless && code.ok() && session.interrupts.stop_signal() != 0) {

@@ -1,5 +1,6 @@
 #include "tools/ringroad/terminal/output.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -12,6 +13,13 @@
 #include "dataplane/system/text.h"
 
 namespace ringroad::cli {
+namespace {
+
+absl::Status output_fault(int error) {
+  return absl::DataLossError(cat("output: ", std::strerror(error)));
+}
+
+}  // namespace
 
 Output::Output(int descriptor, Interrupts& interrupts)
     : descriptor_(descriptor), interrupts_(interrupts), is_terminal_(isatty(descriptor) == 1) {}
@@ -36,11 +44,14 @@ void Output::write(std::string_view text) {
       text.remove_prefix(static_cast<std::size_t>(n));
     } else if (errno != EINTR && errno != EAGAIN) {
       is_closed_ = true;
-      if (errno != EPIPE) {
-        status_ = absl::DataLossError(cat("output: ", std::strerror(errno)));
-      }
+      if (errno != EPIPE) status_ = output_fault(errno);
     }
   }
+}
+
+absl::Status Output::check_writable() const {
+  const bool is_read_only = (fcntl(descriptor_, F_GETFL) & O_ACCMODE) == O_RDONLY;
+  return is_read_only ? output_fault(EBADF) : absl::OkStatus();
 }
 
 bool Output::is_screen() const {

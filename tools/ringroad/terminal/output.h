@@ -16,6 +16,10 @@ class Output {
 
   void write(std::string_view text);
 
+  // Fails as a write would, if the stream was closed when the program started. For commands that
+  // would take something out of the cluster before they write.
+  absl::Status check_writable() const;
+
   bool is_terminal() const { return is_terminal_; }
   // A terminal that takes commands, to be drawn on and coloured: none that is "dumb", or of which
   // TERM says nothing, as an editor's or a log's.
