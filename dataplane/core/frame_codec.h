@@ -34,14 +34,6 @@ struct MessageRecord {
   std::uint32_t length = 0;
 };
 
-inline constexpr unsigned kMarkBits = 4;
-constexpr std::uint16_t flags_of(std::uint8_t marks, std::uint16_t sender) {
-  return static_cast<std::uint16_t>(marks | sender << kMarkBits);
-}
-constexpr std::uint16_t sender_of(std::uint16_t flags) {
-  return static_cast<std::uint16_t>(flags >> kMarkBits);
-}
-
 struct RunRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kRun);
   std::uint8_t priority = 0;
@@ -66,12 +58,12 @@ struct OutcomeRecord {
   std::uint32_t count = 0;
   std::uint32_t zero = 0;
 };
-inline constexpr std::uint32_t kProgramIndexMax = 1'023;
 
 struct AckRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kAck);
   std::uint8_t range_count = 0;
-  std::uint16_t stalled = 0;  // a bit a priority
+  std::uint8_t stalled = 0;  // a bit a priority
+  std::uint8_t ring_share = 0;
   std::uint32_t waited_ns = 0;
   std::uint64_t largest = 0;
 };
@@ -159,7 +151,8 @@ inline std::size_t slots_of(const std::byte* record) {
 // Writes an ack record for `ranges`, newest first, and returns the slots used. A range whose gap or
 // length does not fit 32 bits ends the list.
 std::size_t write_ack(std::byte* to, std::span<const PacketRange> newest_first,
-                      std::uint8_t stalled = 0, std::uint32_t waited_ns = 0);
+                      std::uint8_t stalled = 0, std::uint32_t waited_ns = 0,
+                      std::uint8_t ring_share = 0);
 
 // Reads the ranges of the ack record at `record`, newest first, into `ranges` (room for
 // kAckRangesMax). Returns how many there are, 0 when the record is malformed.

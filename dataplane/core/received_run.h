@@ -1,12 +1,13 @@
-// The state of a link while it processes a run of received frames. Only link_receive.cc and
-// link_slots.cc include it.
+// The state of a link while it processes a run of received frames. It lives on the stack.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <span>
 
-#include "dataplane/core/link.h"
+#include "dataplane/core/frame_codec.h"
+#include "dataplane/core/held_frames.h"
+#include "dataplane/core/link_types.h"
 
 namespace ringroad {
 
@@ -24,7 +25,7 @@ constexpr Outcome outcome_of(DeliverResult result) {
   return result == DeliverResult::kDelivered ? Outcome::kDelivered : Outcome::kNoReceiver;
 }
 
-struct Link::Incoming {
+struct IncomingFrame {
   ReceivedFrame* frame;
   bool is_borrowed;
   FrameShape shape{};
@@ -38,26 +39,62 @@ struct Link::Incoming {
   }
 };
 
-struct Link::Run {
+// The records of a checked frame that are still to be read, and the first of their payloads.
+struct RecordCursor {
+  RecordCursor(const std::byte* frame, const FrameHeader& header)
+      : at(frame + kFrameHeaderBytes),
+        end(at + header.record_slots * kRecordSlotBytes),
+        payload(end) {}
+
+  bool has_more() const { return at < end; }
+  RecordKind kind() const { return static_cast<RecordKind>(*at); }
+  bool is_data() const {
+    return kind() == RecordKind::kMessage || kind() == RecordKind::kRun ||
+           kind() == RecordKind::kFragment;
+  }
+  // Leaves `payload` where it is.
+  void skip() { at += slots_of(at) * kRecordSlotBytes; }
+
+  const std::byte* at;
+  const std::byte* end;
+  const std::byte* payload;
+};
+
+struct ReceivedRun {
   using Bytes = std::span<const std::byte>;
-  Scratch<Incoming, kRunFramesMax> opened;
+  Scratch<IncomingFrame, kRunFramesMax> opened;
   std::size_t frame_count = 0;
-  std::span<Incoming> frames() { return std::span(opened.items).first(frame_count); }
+  std::span<IncomingFrame> frames() { return std::span(opened.items).first(frame_count); }
+  // Only a message that has to wait needs its frame, so that is not noted for each.
+  IncomingFrame& frame_of(const std::byte* payload) {
+    IncomingFrame* in = opened.items.data();
+    const auto offset = [payload](const IncomingFrame& one) {
+      return reinterpret_cast<std::uintptr_t>(payload) -
+             reinterpret_cast<std::uintptr_t>(one.frame->bytes.data());
+    };
+    while (offset(*in) >= in->frame->bytes.size()) ++in;
+    return *in;
+  }
 
   // Messages of one priority and type that are next in order, and not delivered yet.
   std::uint8_t priority = 0;
   std::uint32_t type = 0;
   std::size_t count = 0;
-  bool has_rests = false;
-  Scratch<Bytes, kDeliverBurst> payloads, rests;
-  Scratch<std::array<Incoming*, 2>, kDeliverBurst> sources;  // the frames of both
+  std::uint64_t bytes = 0;
+  std::uint32_t longest = 0;
+  Scratch<Bytes, kDeliverBurst> payloads;
+  // The second fragments of the first `rest_count` messages. Short messages have none.
+  std::size_t rest_count = 0;
+  Scratch<Bytes, kDeliverBurst> rests;
+  void pad_rests() {
+    while (rest_count < count) rests.items[rest_count++] = {};
+  }
 
   // The first fragments of the message after them.
   MessageRecord unfinished;
   std::uint32_t unfinished_bytes = 0;
   std::size_t piece_count = 0;
   Scratch<Bytes, kRunFramesMax> pieces;
-  Scratch<Incoming*, kRunFramesMax> piece_sources;
 };
 
 }  // namespace ringroad
