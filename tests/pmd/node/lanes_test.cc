@@ -439,7 +439,8 @@ TEST_F(NodeLanesWithAFullReceiver, ARelayedProgramSeesItsBacklogAndOtherMessages
   ASSERT_TRUE(run_until([&] { return sending_.backlog.is_stopped; }));
   EXPECT_EQ(sending_.backlog.amount.messages, 1U);
   EXPECT_EQ(sending_.ended, (std::vector<std::uint64_t>{2}));
-  full_.shown = {.free_messages = 2'048, .free_bytes = 1 << 20, .bytes_max = 1 << 20, .released = 1};
+  full_.shown = {
+      .free_messages = 2'048, .free_bytes = 1 << 20, .bytes_max = 1 << 20, .released = 1};
   ASSERT_TRUE(run_until([&] { return sending_.ended.size() == 2; }));
   EXPECT_EQ(sending_.backlog.amount.messages, 0U);
 }

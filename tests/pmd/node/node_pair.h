@@ -184,6 +184,15 @@ class NodePair : public ::testing::Test {
     EXPECT_EQ(endpoints_[1].received, sent);
   }
 
+  // Sends them once, so that they can leave at once the next time.
+  void earn_credit_for(const std::vector<std::string>& sent) {
+    send_all(sent);
+    expect_arrival(sent);
+    (void)run_until([] { return false; }, milliseconds(1));
+    endpoints_[0].outcomes.clear();
+    endpoints_[1].received.clear();
+  }
+
   const NodeReport& report_of(std::size_t i) {
     nodes_[i]->report(*report_);
     return *report_;

@@ -238,6 +238,7 @@ TEST_F(NodePair, WithinANodeEachSharedReceiverGetsAMessageOnceThoughOthersSendTo
   for (int i = 0; i < 50; ++i) {
     EXPECT_EQ(nodes_[0]->sender().send(message), SendResult::kQueueFull);
     EXPECT_EQ(nodes_[0]->sender().send(elsewhere), SendResult::kAccepted);
+    nodes_[0]->poll(now_);
   }
   busy.busy = false;
   EXPECT_EQ(nodes_[0]->sender().send(message), SendResult::kAccepted);
@@ -405,8 +406,9 @@ TEST_F(NodePair, FramesBuiltInPlaceAndCopiedOnesKeepTheirOrder) {
 TEST_F(NodePair, AFullPortThatLendsItsMemoryIsLookedAtAgainSoon) {
   for (auto& port : ports_) port->lend_from(pool_, 1'000'000);
   ASSERT_TRUE(connect_and_bind());
-  cable_->depth = 2;
   const std::vector<std::string> sent(20, std::string(8'000, 'f'));
+  earn_credit_for(sent);
+  cable_->depth = 2;
   send_all(sent);
   nodes_[0]->poll(now_);
   EXPECT_EQ(cable_->direction[1].size(), 2u);
@@ -457,8 +459,9 @@ TEST_F(NodePair, OnACardEachFrameHasItsOwnTimeAndDoesNotWaitForASlowBurst) {
   ports_[0]->pose_as_card();
   start_node(0, 100);
   ASSERT_TRUE(connect_and_bind());
-  (void)run_until([] { return false; }, milliseconds(1));
-  send_all(std::vector<std::string>(5, std::string(8'000, 'f')));
+  const std::vector<std::string> sent(5, std::string(8'000, 'f'));
+  earn_credit_for(sent);
+  send_all(sent);
   nodes_[0]->set_tap(&tap);
   nodes_[0]->poll(now_);
   nodes_[0]->set_tap(nullptr);
@@ -490,9 +493,10 @@ TEST_F(NodePairOnCards, ASenderKeepsToItsShareOfThePeersRing) {
 
 TEST_F(NodePair, ANodeWithoutBuffersLooksAgainSoon) {
   ASSERT_TRUE(connect_and_bind());
+  const std::vector<std::string> sent(50, std::string(8'000, 'b'));
+  earn_credit_for(sent);
   std::vector<rte_mbuf*> taken;
   while (rte_mbuf* packet = rte_pktmbuf_alloc(pool_)) taken.push_back(packet);
-  const std::vector<std::string> sent(50, std::string(8'000, 'b'));
   send_all(sent);
   for (int i = 0; i < 3; ++i) nodes_[0]->poll(now_);  // it has some buffers of its own
   EXPECT_GT(nodes_[0]->statistics().no_buffer, 0u);

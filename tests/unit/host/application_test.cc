@@ -308,7 +308,7 @@ TEST_F(ByHand, DeliveriesStopWhenSlotsOrArenaAreFullAndGoOnWhenTheyAreReturned) 
   std::uint32_t delivered = 0;
   const std::string large(4'096, 'z');
   while (node_.arrive(NodeId{2}, MessageType{7}, large) == DeliverResult::kDelivered) ++delivered;
-  EXPECT_EQ(delivered, kArena / 4'096);
+  EXPECT_EQ(delivered, kArena / 4'096 * 7 / 8) << "the rest is for replies, until it has read all";
   application_->publish();
   // The middle one comes back first: memory is reused in any order.
   EXPECT_TRUE(application_->arm());
@@ -324,23 +324,13 @@ TEST_F(ByHand, DeliveriesStopWhenSlotsOrArenaAreFullAndGoOnWhenTheyAreReturned) 
   node_.poll(Nanos{});
   EXPECT_EQ(application_->counts().violations, 1U);
   EXPECT_EQ(application_->slots_in_use(), delivered);
-  EXPECT_EQ(application_->counts().receive_busy, 1U);
+  EXPECT_GT(application_->counts().receive_busy, 0U);
 }
 
-TEST_F(ByHand, AMessageThatIsHeldBackForAnotherSenderAsksForAWakeUpAtTheNextReturn) {
+TEST_F(ByHand, AMessageThatWaitsForCreditAsksForAWakeUpAtTheNextReturn) {
   node_.bind(0, MessageType{7}, BindMode::kExclusive);
-  const std::string large(4'096, 'x');
-  const auto arrives = [&](std::uint16_t node, std::uint8_t priority) {
-    return node_.arrive(NodeId{node}, MessageType{7}, large, Priority{priority}) ==
-           DeliverResult::kDelivered;
-  };
-  while (arrives(2, 1)) application_->publish();
-  EXPECT_FALSE(arrives(3, 4));
-  give_back(0);
-  give_back(1);
-  node_.poll(Nanos{});
-  EXPECT_TRUE(arrives(2, 1));
-  EXPECT_FALSE(arrives(3, 4)) << "the last block is kept for the urgent sender";
+  for (std::uint32_t i = 0; i < 2 * kArena / 4'096; ++i) put(1, 4'096, i);
+  while (node_.poll(Nanos{}) != 0) continue;
   EXPECT_TRUE(application_->arm());
   EXPECT_NE(control().dataplane_asleep.value.load() & kWakeForReturns, 0U);
 }
@@ -350,13 +340,18 @@ TEST_F(ByHand, BurstsWithinTheNodeArriveInOrderWithTheirBytesAndShareACompletion
   const std::string text = "sixteen bytes or a few more, and so on, until it is seventy: here.....";
   std::memcpy(data_ + geometry_.transmit_arena, text.data(), text.size());
   constexpr std::uint32_t kCount = 3 * kLocalBurst + 5;
-  for (std::uint32_t i = 0; i < kCount; ++i) {
-    put(1, i % 71, i, static_cast<std::uint8_t>(1 + i / 40));  // three priorities
+  // The first round earns the credit.
+  for (int round = 0; round < 2; ++round) {
+    (void)completions();
+    node_.delivered_by_bursts = 0;
+    for (std::uint32_t i = 0; i < kCount; ++i) {
+      put(1, i % 71, i, static_cast<std::uint8_t>(1 + i / 40));  // three priorities
+    }
+    while (node_.poll(Nanos{}) != 0) continue;
   }
-  node_.poll(Nanos{});
   EXPECT_GE(node_.delivered_by_bursts, kCount - 2);  // all but the first of another priority
-  ASSERT_EQ(control().dataplane.receive_tail.load(), kCount);
-  const ReceiveDescriptor* const ring = received();
+  ASSERT_EQ(control().dataplane.receive_tail.load(), 2 * kCount);
+  const ReceiveDescriptor* const ring = received() + kCount;
   std::set<std::uint32_t> handles;
   for (std::uint32_t i = 0; i < kCount; ++i) {
     ASSERT_EQ(ring[i].length, i % 71);
@@ -374,10 +369,10 @@ TEST_F(ByHand, BurstsWithinTheNodeArriveInOrderWithTheirBytesAndShareACompletion
   EXPECT_EQ(read[0].count, kCount);
   EXPECT_EQ(read[0].result, static_cast<std::uint8_t>(Outcome::kDelivered));
   const ChannelCounts counts = application_->counts();
-  EXPECT_EQ(counts.messages_taken, kCount);
-  EXPECT_EQ(counts.messages_received, kCount);
+  EXPECT_EQ(counts.messages_taken, 2 * kCount);
+  EXPECT_EQ(counts.messages_received, 2 * kCount);
   EXPECT_EQ(counts.bytes_taken, counts.bytes_received);
-  EXPECT_EQ(counts.outcomes[static_cast<std::size_t>(Outcome::kDelivered)], kCount);
+  EXPECT_EQ(counts.outcomes[static_cast<std::size_t>(Outcome::kDelivered)], 2 * kCount);
   EXPECT_EQ(application_->units_in_use(), 0U);
 }
 

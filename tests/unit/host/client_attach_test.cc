@@ -119,7 +119,8 @@ struct ClosingSender : testing::Test {
     ASSERT_EQ(dist_net_bind(*sender, 8, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
     ASSERT_TRUE(eventually([&] {
       while (sender->send(1, 7, std::to_string(sent)) == DIST_NET_SUCCESS) ++sent;
-      return sent > kReceiveSlots;
+      return sent > flow::ReceiveLedger::kQueueMessages &&
+             dist_net_error_details().reason == DIST_NET_REASON_RECEIVER;
     }));
   }
 

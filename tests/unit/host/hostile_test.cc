@@ -582,7 +582,8 @@ TEST(Hostile, OneThatNeverReadsBlocksOnlyItself) {
     TransmitDescriptor descriptor = kGood;
     descriptor.token = static_cast<std::uint16_t>(2 * i);  // never consecutive: a completion each
     const bool has_room = eventually([&] {
-      if (program.control().dataplane.completion_tail.load() >= 3 * kReceiveSlots / 4) return true;
+      const std::uint32_t ended = program.control().dataplane.completion_tail.load();
+      if (ended >= flow::ReceiveLedger::kQueueMessages * 3 / 4) return true;
       return i - program.control().dataplane.transmit_head.load() < kTransmitRing;
     });
     ASSERT_TRUE(has_room) << i;
