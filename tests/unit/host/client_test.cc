@@ -483,7 +483,7 @@ TEST_F(OneProgram, AClaimOfMoreThanItsMessageNeedsGivesBackAsMuchAsItTook) {
 
 TEST_F(OneProgram, AProgramThatDoesNotReleaseIsHeldBackAndLosesNothing) {
   ASSERT_EQ(dist_net_bind(client, 7, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
-  constexpr std::uint32_t kMessages = 5'000;  // more than there are slots
+  constexpr std::uint32_t kMessages = 10'000;  // more than there are slots
   std::vector<dist_net_message_t> held;
   std::uint32_t sent = 0, read = 0;
   ASSERT_TRUE(eventually([&] {
@@ -496,7 +496,7 @@ TEST_F(OneProgram, AProgramThatDoesNotReleaseIsHeldBackAndLosesNothing) {
       held.push_back(message);
     }
     // Released late and backwards.
-    if (held.size() == 2'048 || read == kMessages) {
+    if (held.size() >= 2'048 || read == kMessages) {
       std::reverse(held.begin(), held.end());
       dist_net_release(client, held.data(), static_cast<std::uint32_t>(held.size()));
       held.clear();

@@ -18,7 +18,7 @@ class MergedRings : public testing::Test, public RingReader {
   static constexpr std::uint32_t kLanes = 3;
 
   LaneArea make_area() {
-    LaneArea area{.lanes = kLanes, .arena_bytes = 1 << 18};
+    LaneArea area{.lanes = kLanes, .arena_bytes = 1 << 20};
     segment_ = *SharedSegment::create("lanes", area.bytes());
     EXPECT_TRUE(segment_.map().ok());
     area.base = segment_.data();
