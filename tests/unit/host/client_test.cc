@@ -335,8 +335,8 @@ TEST(Client, ARefusalOfSeveralNodesSaysToTryAgainWhateverTheirIds) {
     node.node.peer(down).connected = false;
     Client client{node.socket};
     ASSERT_TRUE(eventually([&] {
-      return client.send(busy, 1, "news") != DIST_NET_SUCCESS &&
-             dist_net_error_details().reason == DIST_NET_REASON_QUOTA_MESSAGES;
+      while (client.send(busy, 1, "news") == DIST_NET_SUCCESS) continue;
+      return dist_net_error_details().reason == DIST_NET_REASON_QUOTA_MESSAGES;
     }));
     EXPECT_EQ(client.send(DIST_NET_BROADCAST, 1, "news"), DIST_NET_WOULD_BLOCK);
     EXPECT_EQ(dist_net_error_details().node, busy);
