@@ -3,6 +3,7 @@
 
 import json
 import os
+import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -10,7 +11,8 @@ sys.path[:0] = [HERE, os.path.join(HERE, ".."), os.path.join(HERE, "..", "consen
 import harness  # noqa: E402
 from consensus_test import Cluster  # noqa: E402
 from harness import wait  # noqa: E402
-from model import HELLO, LONG, META, STATELESS, Listener, Model, foreign, id_in  # noqa: E402
+from model import (HELLO, LONG, META, STATELESS, Listener, Model, command, foreign,  # noqa: E402
+                   id_in)
 
 
 def request(number, method, **params):
