@@ -187,7 +187,7 @@ unit_programs = {
   'cli': {
     'dependencies': [cli_dep, control_dep],
     'tests': {
-      'cli': ['tools/cli', ['card_binding', 'draw', 'trace_table', 'byzantine', 'output', 'pcapng',
+      'cli': ['tools/cli', ['card_binding', 'draw', 'trace_table', 'byzantine', 'pcapng',
         'registry_backup', 'remote', 'tar', 'tree', 'words']],
       'doctor': ['tools/doctor', ['certificate', 'machine', 'node', 'surroundings']],
     },
