@@ -32,7 +32,8 @@
 
 namespace ringroad::flow {
 
-// Open flows from one node to another. While so many have to wait, further ones wait behind them.
+// Open flows from one node to another. A program whose messages wait in half of them can start no
+// further one, and its later messages to that node wait too.
 inline constexpr std::uint32_t kLinkFlowsMax = 512;
 
 // CreditRecord::flags.
@@ -56,7 +57,7 @@ inline constexpr std::uint8_t kNoteCalm = 16;
 struct Note {
   std::uint32_t number = 0;  // counts a link's notes
   std::uint8_t flags = 0;
-  std::uint8_t block_order = 0;  // of the longest message that waits
+  std::uint8_t block_order = 0;  // of the longest of the next messages
   std::uint16_t weight = 0;      // the programs that wait, in parts of kWholeSender
   Amount used;                   // of all credit so far, also by messages that were cancelled
   Amount demand;                 // what waits for credit

@@ -124,7 +124,9 @@ void ReceiveLedger::on_demand(Flow& flow, const Note& note) {
   flow.active.for_each([&](std::size_t program) {
     if (node_.inbox_of(program) == nullptr) return;
     const Spare spare = spare_of(program, kSmallOrder, 0, Margin::kKept);
-    most = std::min({most, kWindowMessagesMax, spare.bytes_max / 4 * 3 / flow.mean_bytes});
+    const std::uint32_t bytes = spare.bytes_max / 4 * 3;
+    const std::uint32_t longest = std::min(bytes, 1U << flow.asked_order);
+    most = std::min({most, kWindowMessagesMax, 1 + (bytes - longest) / flow.mean_bytes});
     keeps_up = keeps_up && !programs_[program].is_behind;
   });
   const std::uint32_t least = std::min(kFirstWindowMessages, kFirstWindowBytes / flow.mean_bytes);

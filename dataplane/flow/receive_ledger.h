@@ -144,7 +144,8 @@ class ReceiveLedger {
     std::array<std::uint64_t, kPriorities> served{};  // of the flow that was served last
     bool is_behind = false;  // from when it is full, or has half its bytes, until it keeps up
     std::uint32_t released = 0;
-    Nanos moved_at;  // it released a message, or nothing waited for it
+    std::uint32_t taken_without_credit = 0;  // bytes, since the latest grant
+    Nanos moved_at;                          // it released a message, or nothing waited for it
     // As a subscriber of live types.
     Nanos held_up, held_up_at;
     // Within one schedule(): what earlier flows are waiting for.

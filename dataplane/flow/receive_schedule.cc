@@ -96,8 +96,12 @@ bool ReceiveLedger::has_spare(std::size_t program, Amount cost, std::uint32_t bl
   const auto order = static_cast<std::uint8_t>(std::countr_zero(block_bytes));
   const Spare spare = spare_of(program, order, cost.bytes, Margin::kUsed);
   const bool needs_margin = !is_reply && spare.bytes - cost.bytes < spare.bytes_max / 8;
+  // While flows with credit are blocked, such messages get one turn for each of theirs.
+  std::uint32_t& taken = programs_[program].taken_without_credit;
+  const bool has_turn = !asked_.has(program) || taken < kTurnBytes || inbox->has_read_all();
   if (spare.messages >= cost.messages && spare.bytes >= cost.bytes &&
-      (is_reply || !spare.is_full) && (!needs_margin || inbox->has_read_all())) {
+      (is_reply || (!spare.is_full && has_turn)) && (!needs_margin || inbox->has_read_all())) {
+    if (!is_reply) taken = std::min(taken + std::max(cost.bytes, kShareBytesMin), kTurnBytes);
     return true;
   }
   inbox->await_space(true);
@@ -171,6 +175,7 @@ bool ReceiveLedger::serve(Flow& flow) {
       flow.window, flow.demand != 0 ? std::min<std::int64_t>(turn, flow.demand) : level + turn);
   std::int64_t most = flow.window;
   EndpointSet lacking;
+  bool may_get_more = false;
   flow.active.for_each([&](std::size_t program) {
     const std::uint64_t wanted = credit_at(flow, flow.window).bytes + kStarterSpace.bytes;
     const auto level_within = [&](const Spare& spare) {
@@ -179,15 +184,22 @@ bool ReceiveLedger::serve(Flow& flow) {
     };
     std::int64_t possible =
         level_within(spare_of(program, flow.asked_order, wanted, Margin::kKept));
-    if (possible < least) {
+    if (possible < least && !node_.inbox_of(program)->has_read_all()) {
+      possible = 0;
+      may_get_more = true;
+    } else if (possible < least && flow.demand != 0) {
       // A program may hold its messages until it gets more. Then it gets whatever fits.
-      const bool may_hold = flow.demand != 0 && node_.inbox_of(program)->has_read_all();
-      const auto rest = [&] { return spare_of(program, flow.asked_order, wanted, Margin::kUsed); };
-      possible = may_hold ? std::min(level_within(rest()), least) : 0;
+      const Spare rest = spare_of(program, flow.asked_order, wanted, Margin::kUsed);
+      possible = std::min(level_within(rest), least);
     }
     if (possible == 0) lacking.add(program);
     most = std::min(most, possible);
   });
+  // No reading will make space for it. Its sender asks when it needs more.
+  if (flow.demand == 0 && most <= level && !may_get_more) {
+    flow.is_wanting = false;
+    return true;
+  }
   if (most == 0) {
     leave_waiting(flow, lacking, left_of(credit_at(flow, static_cast<std::uint32_t>(least)), left));
     return false;
@@ -205,6 +217,7 @@ void ReceiveLedger::grant(Flow& flow, std::uint32_t level) {
   flow.active.for_each([&](std::size_t program) {
     std::uint64_t& served = programs_[program].served[flow.key.priority.value];
     served = std::max(served, flow.served);
+    programs_[program].taken_without_credit = 0;
   });
   const std::uint64_t cost =
       std::max<std::uint64_t>(std::uint64_t{more.messages} * kShareBytesMin, more.bytes);

@@ -91,7 +91,8 @@ bool SendLedger::keep(const OutboundMessage& message) {
   if (free_waiting_.empty()) return false;
   Queue* queue = queues_.find(key_of(key, message.owner));
   if (queue == nullptr) {
-    Flow* const flow = queues_.is_full() || lines_.is_full() ? nullptr : find_or_add_flow(key);
+    Flow* const flow =
+        queues_.is_full() || lines_.is_full() ? nullptr : find_or_add_flow(key, message.owner);
     if (flow == nullptr) return false;
     const std::uint64_t line_key = key_of({key.node, key.priority}, message.owner);
     Line* line = lines_.find(line_key);
@@ -111,15 +112,14 @@ bool SendLedger::keep(const OutboundMessage& message) {
   Waiting& waiting = waiting_[free_waiting_.take()] = {message, next_number_++, nullptr};
   (queue->first == nullptr ? queue->first : queue->last->next) = &waiting;
   queue->last = &waiting;
-  const std::uint32_t block = block_bytes_of(message.length);
-  queue->amount += {1, block};
-  queue->block_max = std::max(queue->block_max, block);
+  queue->amount += {1, block_bytes_of(message.length)};
   changed_ |= bit_of(key.node);
   return true;
 }
 
-// Null: the link has too many. Idle flows are closed before that.
-SendLedger::Flow* SendLedger::find_or_add_flow(const FlowKey& key) {
+// Null: the link has too many. Idle flows are closed before that. A program waits in no more flows
+// than it leaves to the others.
+SendLedger::Flow* SendLedger::find_or_add_flow(const FlowKey& key, std::uint16_t owner) {
   if (Flow* const found = flows_.find(key.word())) return found;
   Link& link = links_[key.node.value];
   if (link.flow_count >= kLinkFlowsMax * 3 / 4) {
@@ -129,7 +129,12 @@ SendLedger::Flow* SendLedger::find_or_add_flow(const FlowKey& key) {
       make_due(flow);
     });
   }
-  if (link.flow_count == kLinkFlowsMax) return nullptr;
+  std::uint32_t own = 0;
+  for (std::uint8_t p = 1; p < kPriorities; ++p) {
+    if (const Line* line = lines_.find(key_of({key.node, Priority{p}}, owner)))
+      own += line->queue_count;
+  }
+  if (link.flow_count + own >= kLinkFlowsMax) return nullptr;
   ++link.flow_count;
   Flow& flow = flows_.add(key.word(), {.key = key, .is_blocked = true});
   make_due(flow);
@@ -262,7 +267,7 @@ void SendLedger::settle(Queue*& place) {
   --stream_of(flow.key.node, flow.key.priority).queue_count;
   queues_.remove(queue);
   if (flow.queues != nullptr) return;
-  flow.is_blocked = false;
+  flow.is_blocked = flow.has_asked = false;
   flow.flags &= static_cast<std::uint8_t>(~(kRecordWait | kRecordStopped));
   make_due(flow);
 }
@@ -288,9 +293,11 @@ void SendLedger::tell_backlog(Queue& queue, Amount amount, bool is_stopped) {
   carrier_.on_backlog({key.node, key.priority, is_stopped, key.type, queue.line->owner, amount});
 }
 
-bool SendLedger::expects_credit() {
+bool SendLedger::expects_credit(NodeId except) {
   bool expects = false;
-  queues_.for_each([&](const Queue& queue) { expects = expects || !queue.is_told_stopped; });
+  queues_.for_each([&](const Queue& queue) {
+    expects = expects || (queue.line->node != except && queue.told.messages == 0);
+  });
   return expects;
 }
 

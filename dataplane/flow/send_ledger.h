@@ -65,8 +65,8 @@ class SendLedger {
 
   // Sends the waiting messages that may leave, and notes. Returns how many of both.
   std::uint32_t poll() { return changed_ == 0 ? 0 : poll_changed(); }
-  // Whether messages wait for a node that has not said that they have to.
-  bool expects_credit();
+  // Whether messages wait for another node, which has not said that they have to.
+  bool expects_credit(NodeId except);
 
   void on_record(NodeId node, const CreditRecord& record, std::uint64_t packet_number);
   void on_note_ended(const OutboundMessage& note);
@@ -128,7 +128,6 @@ class SendLedger {
     Queue *next_in_line = nullptr, *next_of_flow = nullptr;
     Waiting *first = nullptr, *last = nullptr;
     Amount amount;
-    std::uint32_t block_max = 0;
     Amount told;  // to its program, as a backlog
     bool is_told_stopped = false;
   };
@@ -159,7 +158,7 @@ class SendLedger {
 
   // send_ledger.cc
   bool keep(const OutboundMessage& message);
-  Flow* find_or_add_flow(const FlowKey& key);
+  Flow* find_or_add_flow(const FlowKey& key, std::uint16_t owner);
   std::uint32_t poll_changed();
   std::uint32_t advance(Line& line);
   std::uint32_t send_front(Queue& queue, std::uint64_t& turn_bytes, bool is_passing);

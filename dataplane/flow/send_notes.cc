@@ -7,6 +7,7 @@
 namespace ringroad::flow {
 namespace {
 
+constexpr std::uint32_t kLookAhead = 64;  // messages, for the longest that a note names
 constexpr std::uint16_t kNoOwner = 0xffff;
 constexpr std::uintptr_t kOfStarter = 0;  // as a note's token; others have their flow's address
 
@@ -123,7 +124,10 @@ bool SendLedger::send_note(Flow& flow) {
   for (const Queue* queue = flow.queues; asks && queue != nullptr; queue = queue->next_of_flow) {
     note.demand.messages += queue->amount.messages;
     bytes += queue->amount.bytes;
-    block = std::max(block, queue->block_max);
+    const Waiting* next = queue->first;
+    for (std::uint32_t i = 0; i < kLookAhead && next != nullptr; ++i, next = next->next) {
+      block = std::max(block, block_bytes_of(next->message.length));
+    }
     weight += std::max(kWholeSender / queue->line->queue_count, 1);
   }
   note.demand.bytes = static_cast<std::uint32_t>(std::min<std::uint64_t>(bytes, 1U << 30));

@@ -142,9 +142,9 @@ ADVICE = {
     "DIST_NET_REASON_QUOTA_BYTES": (YES, "Wait. See `/limits/application_quota_percent`."),
     "DIST_NET_REASON_OUTCOMES": (NO, "Call `dist_net_poll_outcomes()` first."),
     "DIST_NET_REASON_QUEUE": (YES, "Wait. See `/limits/queue_messages`."),
-    "DIST_NET_REASON_MESSAGE_CREDIT": (YES, "Wait. Check the receiving node's programs and its "
+    "DIST_NET_REASON_MESSAGE_CREDIT": (YES, "Wait. Check the receiving node's "
                                             "`/limits/window_messages`."),
-    "DIST_NET_REASON_BYTE_CREDIT": (YES, "Wait. Check the receiving node's programs and its "
+    "DIST_NET_REASON_BYTE_CREDIT": (YES, "Wait. Check the receiving node's "
                                          "`/limits/window_bytes_max`."),
     "DIST_NET_REASON_FLIGHT": (YES, "Wait. Check `ringroad link show` for packet loss, and see "
                                     "`/limits/flight_frames`."),

@@ -495,9 +495,10 @@ TEST_F(NodePair, ANodeWithoutBuffersLooksAgainSoon) {
   ASSERT_TRUE(connect_and_bind());
   const std::vector<std::string> sent(50, std::string(8'000, 'b'));
   earn_credit_for(sent);
+  send_all(sent);
+  nodes_[0]->poll(now_);  // the first few leave
   std::vector<rte_mbuf*> taken;
   while (rte_mbuf* packet = rte_pktmbuf_alloc(pool_)) taken.push_back(packet);
-  send_all(sent);
   for (int i = 0; i < 3; ++i) nodes_[0]->poll(now_);  // it has some buffers of its own
   EXPECT_GT(nodes_[0]->statistics().no_buffer, 0u);
   EXPECT_LE(nodes_[0]->next_deadline(), now_ + microseconds(20)) << "no bell tells of buffers";

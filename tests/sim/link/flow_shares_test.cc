@@ -44,7 +44,7 @@ std::vector<std::uint64_t> saturate(Shape shape, const std::vector<Source>& sour
   reader.by_sender.clear();
   world->run(milliseconds(100), flood);
   EXPECT_GE(reader.taken - before, 4'900U) << "the program had to wait for messages";
-  EXPECT_EQ(world->refusals(), 0U);
+  EXPECT_EQ(world->refusals() == 0, shape.sender_extensions == kExtensions);
   std::vector<std::uint64_t> counts;
   for (const Writer& writer : world->writers) counts.push_back(reader.by_sender[writer.name]);
   return counts;
@@ -148,6 +148,37 @@ TEST(HaltedReader, IsReportedAsStoppedAndDelaysNoOtherOfItsNode) {
   EXPECT_EQ(world->credit_traffic(), before) << "nobody polls it over the link";
   world->drain();
   EXPECT_EQ(world->refusals(), 0U);
+}
+
+TEST(HaltedReader, IsReportedToTheNextSenderWhenOneHasLeft) {
+  const auto world = std::make_unique<World>(Shape{.writers_each = 2});
+  world->readers[0].every = kNever;
+  for (Writer& writer : world->writers) {
+    world->run(milliseconds(10), [&] {
+      while (writer.send(kFirst, 64, kNormal, world->now)) continue;
+    });
+    EXPECT_TRUE(writer.has_backlog()) << writer.name;
+    world->node_of(writer).detach(writer.index());
+    world->run(milliseconds(1));
+  }
+}
+
+TEST(HaltedReader, OfManyTypesLeavesFlowsToOtherSenders) {
+  const auto world = std::make_unique<World>(Shape{.writers_each = 2});
+  world->bind(0, {}, BindMode::kCatchAll);
+  world->readers[0].every = kNever;
+  for (std::uint32_t type = 2; type < 4'000; ++type, world->step()) {
+    (void)world->writers[0].send(MessageType{type}, 5'000, kNormal, world->now);
+  }
+  ASSERT_TRUE(world->writers[1].send(kSecond, 5'000, kNormal, world->now));
+  world->run(milliseconds(1));
+  EXPECT_EQ(world->readers[1].taken, 1U);
+}
+
+TEST(SaturatedReader, IsSharedWithASenderThatKnowsNoCredit) {
+  const std::vector<std::uint64_t> counts = saturate(
+      {.local_writers = 1, .sender_extensions = kExtensions & ~kExtensionCredit}, {{}, {}});
+  EXPECT_GE(std::ranges::min(counts), 1'500U) << "of 5,000";
 }
 
 TEST(HaltedReader, HoldsUpItsLinkWhereOneEndGrantsNoCredit) {
