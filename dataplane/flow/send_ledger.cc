@@ -287,9 +287,10 @@ void SendLedger::tell_backlogs(const Line& line) {
 
 void SendLedger::tell_backlog(Queue& queue, Amount amount, bool is_stopped) {
   if (queue.told == amount && queue.is_told_stopped == is_stopped) return;
+  const FlowKey& key = queue.flow->key;
+  stream_of(key.node, key.priority).backlog += amount.messages - queue.told.messages;
   queue.told = amount;
   queue.is_told_stopped = is_stopped;
-  const FlowKey& key = queue.flow->key;
   carrier_.on_backlog({key.node, key.priority, is_stopped, key.type, queue.line->owner, amount});
 }
 

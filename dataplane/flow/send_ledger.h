@@ -68,6 +68,11 @@ class SendLedger {
   // Whether messages wait for another node, which has not said that they have to.
   bool expects_credit(NodeId except);
 
+  // Whether messages wait because a program of that node has no space.
+  bool has_backlog(NodeId node, Priority priority) const {
+    return links_[node.value].streams[priority.value].backlog != 0;
+  }
+
   void on_record(NodeId node, const CreditRecord& record, std::uint64_t packet_number);
   void on_note_ended(const OutboundMessage& note);
   // Messages that had used credit will not arrive.
@@ -134,6 +139,7 @@ class SendLedger {
   // One node at one priority.
   struct Stream {
     std::uint32_t queue_count = 0;
+    std::uint32_t backlog = 0;  // messages, as told to the programs
     bool may_pass = false;
     bool needs_sync = false, is_note_in_flight = false;
     std::uint32_t pass_epoch = 0;  // receivers are known from this epoch on

@@ -405,7 +405,9 @@ void Node::report(NodeReport& out) const {
     row.path_frame_bytes = static_cast<std::uint16_t>(link.path_frame_bytes());
     for (std::uint8_t p = 0; p < kPriorities; ++p) {
       row.unresolved[p] = link.unresolved(Priority{p});
-      row.backpressure[p] = link.backpressure(Priority{p});
+      // An idle link whose messages wait for a program over there is not itself to blame.
+      const bool waits = row.unresolved[p] == 0 && impl_->router.has_backlog(row.peer, Priority{p});
+      row.backpressure[p] = waits ? Backpressure::kMessageCredit : link.backpressure(Priority{p});
     }
     row.statistics = link.statistics();
     row.lanes = std::uint8_t{link.state() == LinkState::kUp};

@@ -39,6 +39,9 @@ class Router final : flow::SendLedger::Carrier {
   // Once a pass, after the endpoints and before the links send. Returns the work done.
   std::uint32_t poll();
   bool expects_credit() { return ledger_.expects_credit(delivery_.self()); }
+  bool has_backlog(NodeId peer, Priority priority) const {
+    return ledger_.has_backlog(peer, priority);
+  }
   // Its waiting messages are not sent.
   void forget_owner(std::uint16_t owner) { ledger_.forget_owner(owner); }
 

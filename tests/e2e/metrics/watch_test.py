@@ -72,11 +72,9 @@ def spoil_the_path(cluster):
 
 def run_bad_programs(cluster, sink, sender):
     sender.kill()
-    # Links may keep more frames than there are buffers. They leave the node 64 of 1,023. Short
-    # messages fill them; of long ones a link keeps few.
     senders = [cluster.send(2, "--rate", "100", "--size", "1000", "--priority", priority,
                             node=node) for priority in range(1, 5) for node in (1, 3)]  # fmt: skip
-    with cluster.fault("a program does not read", "RingroadPeerSlow", "RingroadBuffersLow"):
+    with cluster.fault("a program does not read", "RingroadPeerSlow"):
         sink.kill(signal.SIGSTOP)
     sink.kill(signal.SIGCONT)
     for one in senders:
@@ -136,8 +134,7 @@ def add_a_twin(cluster):
 
 
 def test_every_expression_has_data_under_load_and_faults_of_the_network_fire_alerts(scene):
-    cluster = Watched(scene, days=7, discovery={"multicast": True}, memory={"buffers": 1023},
-                      limits={"held_frames": 1024})  # fmt: skip
+    cluster = Watched(scene, days=7, discovery={"multicast": True})
     sink = cluster.sink(2)
     sender = cluster.send(2, "--rate", "2k")
     leave_work_undone(cluster)

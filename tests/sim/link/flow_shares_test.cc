@@ -139,6 +139,7 @@ TEST(HaltedReader, IsReportedAsStoppedAndDelaysNoOtherOfItsNode) {
   world->readers[1].microseconds.clear();
   world->run(milliseconds(40), send);
   EXPECT_TRUE(world->writers[0].backlog(kFirst).is_stopped);
+  EXPECT_TRUE(world->node_of(world->writers[0]).router.has_backlog(kReceiving, kNormal));
   EXPECT_EQ(world->readers[1].microseconds.size(), 8U * 2'000);
   EXPECT_LE(std::ranges::max(world->readers[1].microseconds), 40U);
 
