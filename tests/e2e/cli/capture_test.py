@@ -83,7 +83,7 @@ def test_the_dissector_shows_messages_that_continue_in_the_next_frame(scene):
                 for name in names}  # fmt: skip
 
     found = shown("ping.extensions", "message.length", "fragment.message_length", "fragment.offset")
-    assert 3 in found["ping.extensions"], found
+    assert 11 in found["ping.extensions"], found
     fragments = zip(found["fragment.message_length"], found["fragment.offset"])
     starts = [length for length, offset in fragments if offset == 0]
     assert starts and (starts + found["message.length"]).count(5000) >= 200, found

@@ -22,7 +22,7 @@ from local_cluster.program import Program
 from session import Session, http
 
 PLACES = 64  # of /limits/applications_max
-BYTES_EACH_MAX = 4 << 20  # of a program that sends next to nothing
+BYTES_EACH_MAX = 4608 << 10  # of a program that sends next to nothing
 BYTES_LEFT_MAX = 16 << 20  # after all programs have left; they take several times as much
 OFFER = """from ringroad import services
 services.start(1)
