@@ -126,6 +126,7 @@ def ringroad(hosts: Hosts, kind: str, embedded: bool = False, **keys: Json) -> O
                 if kind.startswith("af_"):  # the address is the node's alone
                     cluster.run("ip", "address", "flush", "dev", "wire", prefix=side.prefix)
                 if not embedded:
+                    side.launcher = []  # an attached program is ready only when it has bound
                     side.pids.append(cluster.dataplane(config, side.prefix).process.pid)
                 side.pids.append(cluster.start(
                     "control", *programs.node(cluster.build, CONTROL, config),
