@@ -33,7 +33,8 @@ void put_instance(PoolBalancer& pool, std::vector<ServiceInstance>& instances, s
 void ServiceBalancer::continue_from(const InstanceTable& table) {
   groups_.resize(table.groups_used());
   const auto old = std::make_unique<InstanceGroup>();
-  for (std::uint16_t index = 0; index < groups_.size(); ++index) {
+  for (std::size_t place = 0; place < groups_.size(); ++place) {
+    const auto index = static_cast<std::uint16_t>(place);
     if (!table.read(index, *old) || old->head.tag == 0 || old->pool.known == 0) {
       free_.push_back(index);
       continue;
