@@ -36,7 +36,10 @@ constexpr const char* kService = "inference";
 void write_services(InstanceTable& table, std::size_t nodes, std::uint32_t services) {
   control::Balancer balancer(NodeId{1}, {.slow_start = Nanos{0}});
   std::vector<control::BalanceMember> members;
-  for (std::uint16_t id = 1; id <= nodes; ++id) members.push_back({NodeId{id}, ""});
+  members.reserve(nodes);
+  for (std::size_t id = 1; id <= nodes; ++id) {
+    members.push_back({NodeId{static_cast<std::uint16_t>(id)}, ""});
+  }
   balancer.set_members(members);
   balancer.set_links(kAllMembers);
   control::ServiceList list;

@@ -136,7 +136,8 @@ std::size_t Application::end_in_batch(std::span<const OutboundMessage> messages,
   while (next != end && is_batch_token(next->token) && read_token(next->token).unit == index) {
     const OutboundMessage* const first = next;
     const std::uint64_t alike = first->token | kOffset;
-    while (++next != end && (next->token | kOffset) == alike) continue;
+    ++next;
+    while (next != end && (next->token | kOffset) == alike) ++next;
     block_bytes += static_cast<std::uint32_t>(next - first) * block_bytes_of(first->length);
   }
   const auto count = static_cast<std::uint32_t>(next - messages.data());

@@ -29,14 +29,14 @@ static int fail(const char* what) {
 static void print_messages(void) {
   dist_net_message_t message;
   int32_t count = 0;
-  while ((count = dist_net_receive(NULL, &message, 1)) >= 0) {
+  while ((count = dist_net_receive(nullptr, &message, 1)) >= 0) {
     if (count == 0) {
-      dist_net_wait(NULL, -1);
+      dist_net_wait(nullptr, -1);
       continue;
     }
     printf("got %.*s\n", (int)message.size, (const char*)message.payload);
     fflush(stdout);
-    dist_net_release(NULL, &message, 1);
+    dist_net_release(nullptr, &message, 1);
   }
 }
 
@@ -46,13 +46,13 @@ static int offer(const char* type, const char* name, const char* metadata) {
   int signal_number = 0;
   sigemptyset(&go_on);
   sigaddset(&go_on, SIGUSR1);
-  sigprocmask(SIG_BLOCK, &go_on, NULL);
+  sigprocmask(SIG_BLOCK, &go_on, nullptr);
   if (service_discovery_register_service(type, name, &endpoint, 1, metadata) != 0) {
     return fail("register");
   }
   const uint32_t messages = service_discovery_get_message_type(type, name);
-  if (dist_net_start(NULL, 0) != DIST_NET_SUCCESS ||
-      dist_net_bind(NULL, messages, DIST_NET_BIND_EXCLUSIVE) != DIST_NET_SUCCESS) {
+  if (dist_net_start(nullptr, 0) != DIST_NET_SUCCESS ||
+      dist_net_bind(nullptr, messages, DIST_NET_BIND_EXCLUSIVE) != DIST_NET_SUCCESS) {
     return fail("bind");
   }
   puts("registered");
@@ -60,7 +60,7 @@ static int offer(const char* type, const char* name, const char* metadata) {
   do {
     print_messages();
     sigwait(&go_on, &signal_number);
-  } while (dist_net_reconnect(NULL) == DIST_NET_SUCCESS);
+  } while (dist_net_reconnect(nullptr) == DIST_NET_SUCCESS);
   return fail("reconnect");
 }
 
@@ -70,7 +70,7 @@ static int32_t find(const char* type, service_discovery_copy_t* copy) {
 }
 
 static int print_found(const char* type) {
-  const int32_t count = find(type, NULL);
+  const int32_t count = find(type, nullptr);
   if (count < 0) return fail("lookup");
   for (int32_t i = 0; i < count; ++i) {
     char metadata[SERVICE_DISCOVERY_METADATA_MAX + 1];
@@ -88,13 +88,13 @@ static int call_once(const char* type, bool by_name) {
                                  .size = 5};
   dist_net_outcome_report_t report;
   int32_t count = 0;
-  if (find(type, NULL) < 1) return fail("lookup");
+  if (find(type, nullptr) < 1) return fail("lookup");
   if (by_name && load_balancer_init() != 0) return fail("load balancer");
   message.node = by_name ? load_balancer_service(type) : found[0].node;
   message.type = found[0].message_type;
-  if (dist_net_send(NULL, &message, 1) != 1) return fail("send");
-  while ((count = dist_net_poll_outcomes(NULL, &report, 1)) == 0) {
-    if (dist_net_wait(NULL, kPatienceUs) != DIST_NET_SUCCESS) return fail("wait");
+  if (dist_net_send(nullptr, &message, 1) != 1) return fail("send");
+  while ((count = dist_net_poll_outcomes(nullptr, &report, 1)) == 0) {
+    if (dist_net_wait(nullptr, kPatienceUs) != DIST_NET_SUCCESS) return fail("wait");
   }
   if (count < 0) return fail("outcome");
   puts(dist_net_outcome_name(report.outcome));
@@ -102,14 +102,14 @@ static int call_once(const char* type, bool by_name) {
 }
 
 static int call(const char* type, bool by_name, int count) {
-  int code = dist_net_start(NULL, 0) == DIST_NET_SUCCESS ? 0 : fail("start");
+  int code = dist_net_start(nullptr, 0) == DIST_NET_SUCCESS ? 0 : fail("start");
   for (; count > 0 && code == 0; --count) code = call_once(type, by_name);
   return code;
 }
 
 static int print_state(void) {
   service_discovery_copy_t copy;
-  if (find(NULL, &copy) < 0) return fail("lookup");
+  if (find(nullptr, &copy) < 0) return fail("lookup");
   printf("%d %d %d %.0f\n", copy.is_stale, service_discovery_has_quorum(),
          service_discovery_is_partitioned(), (double)copy.age_ns / 1e6);
   return 0;
@@ -127,7 +127,7 @@ static int print_time(const char* type) {
   for (int round = 0; round < kRounds; ++round) {
     const int64_t begun = now_ns();
     for (int i = 0; i < kLookups; ++i) {
-      if (find(type, NULL) < 1) return fail("lookup");
+      if (find(type, nullptr) < 1) return fail("lookup");
     }
     const int64_t each = (now_ns() - begun) / kLookups;
     if (each < best) best = each;
@@ -138,14 +138,15 @@ static int print_time(const char* type) {
 
 int main(int argc, char** argv) {
   const char* verb = argc > 2 ? argv[1] : "";
-  const raft_node_id_t node = argc > 2 ? (raft_node_id_t)atoi(argv[2]) : 0;
+  const raft_node_id_t node = argc > 2 ? (raft_node_id_t)strtol(argv[2], nullptr, 10) : 0;
   const char* type = argc > 3 ? argv[3] : "";
-  if (dist_net_init(node, NULL, NULL, NULL) != DIST_NET_SUCCESS) return fail("init");
-  if (service_discovery_init(node, NULL) != 0) return fail("discovery");
+  if (dist_net_init(node, nullptr, nullptr, nullptr) != DIST_NET_SUCCESS) return fail("init");
+  if (service_discovery_init(node, nullptr) != 0) return fail("discovery");
   if (strcmp(verb, "offer") == 0 && argc > 4) return offer(type, argv[4], argc > 5 ? argv[5] : "");
   if (strcmp(verb, "find") == 0) return print_found(type);
   if (strcmp(verb, "call") == 0) return call(type, false, 1);
-  if (strcmp(verb, "send") == 0) return call(type, true, argc > 4 ? atoi(argv[4]) : 1);
+  if (strcmp(verb, "send") == 0)
+    return call(type, true, argc > 4 ? (int)strtol(argv[4], nullptr, 10) : 1);
   if (strcmp(verb, "state") == 0) return print_state();
   if (strcmp(verb, "time") == 0) return print_time(type);
   fputs("usage: service offer|find|call|send|state|time NODE [TYPE [NAME [METADATA]]]\n", stderr);
