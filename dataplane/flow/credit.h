@@ -93,6 +93,9 @@ struct FlowKey {
   constexpr std::uint64_t word() const {
     return std::uint64_t{node.value} << 40 | std::uint64_t{priority.value} << 32 | type.value;
   }
+  static constexpr NodeId node_of(std::uint64_t word) {
+    return NodeId{static_cast<std::uint8_t>(word >> 40)};
+  }
 };
 
 // The cost of the first of `count` messages, as far as they fit into `credit` and into blocks of

@@ -1,13 +1,15 @@
 // Entries of a fixed pool that are found by a key. They keep their addresses, and the pool's memory
-// is written only as far as entries have been in use at once. Nothing is allocated after
-// construction.
+// is written only as far as entries have been in use at once. A key begins with a FlowKey::word(),
+// so each entry belongs to a node. Nothing is allocated after construction.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <utility>
 
 #include "dataplane/core/free_places.h"
 #include "dataplane/core/table.h"
+#include "dataplane/flow/credit.h"
 
 namespace ringroad::flow {
 
@@ -27,11 +29,11 @@ class KeyedTable {
   }
   // The key is new, and the table not full.
   Entry& add(std::uint64_t key, const Entry& entry) {
-    const std::uint32_t place = free_.take();
-    end_ = std::max(end_, place + 1);
     Slot*& first = buckets_[bucket_of(key)];
-    slots_[place] = {entry, key, first, true};
-    return *(first = &slots_[place]);
+    Slot*& first_of_node = by_node_[FlowKey::node_of(key).value];
+    Slot& slot = slots_[free_.take()] = {entry, key, first, first_of_node, &first_of_node};
+    if (first_of_node != nullptr) first_of_node->link_of_node = &slot.next_of_node;
+    return *(first = first_of_node = &slot);
   }
   // The entry is no longer found or visited, but stays until release().
   void hide(Entry& entry) {
@@ -39,7 +41,8 @@ class KeyedTable {
     Slot** at = &buckets_[bucket_of(slot.key)];
     while (*at != &slot) at = &(*at)->next;
     *at = slot.next;
-    slot.is_listed = false;
+    *slot.link_of_node = slot.next_of_node;
+    if (slot.next_of_node != nullptr) slot.next_of_node->link_of_node = slot.link_of_node;
   }
   void release(Entry& entry) {
     free_.give_back(static_cast<std::uint32_t>(&static_cast<Slot&>(entry) - slots_.data()));
@@ -51,17 +54,22 @@ class KeyedTable {
 
   // The visitor may remove the entry.
   template <typename Visit>
-  void for_each(Visit visit) {
-    for (std::uint32_t place = 0; place < end_; ++place) {
-      if (slots_[place].is_listed) visit(static_cast<Entry&>(slots_[place]));
+  void for_each(NodeId node, Visit visit) {
+    for (Slot* slot = by_node_[node.value]; slot != nullptr;) {
+      visit(static_cast<Entry&>(*std::exchange(slot, slot->next_of_node)));
     }
+  }
+  template <typename Visit>
+  void for_each(Visit visit) {
+    for (std::uint16_t node = 1; node <= kNodesMax; ++node) for_each(NodeId{node}, visit);
   }
 
  private:
   struct Slot : Entry {
     std::uint64_t key;
     Slot* next;  // in its bucket
-    bool is_listed;
+    Slot* next_of_node;
+    Slot** link_of_node;  // what points to this one
   };
   static constexpr unsigned kBucketBits = 10;
 
@@ -71,7 +79,7 @@ class KeyedTable {
 
   Table<Slot> slots_;
   FreePlaces free_;
-  std::uint32_t end_ = 0;  // no later place was ever used
+  std::array<Slot*, kNodesMax + 1> by_node_{};
   std::array<Slot*, 1 << kBucketBits> buckets_{};
 };
 

@@ -102,8 +102,8 @@ void ReceiveLedger::on_starter_note(const FlowKey& key, const Note& note) {
   renew_starter(key.node);
   if ((note.flags & kNoteCalm) == 0) return;
   link.may_pass &= static_cast<std::uint8_t>(~(1U << key.priority.value));
-  flows_.for_each([&](Flow& flow) {
-    if (flow.key.node != key.node || flow.key.priority != key.priority) return;
+  flows_.for_each(key.node, [&](Flow& flow) {
+    if (flow.key.priority != key.priority) return;
     flow.demand = 0;
     set_flag(flow, kRecordWait | kRecordStopped, false);
   });
@@ -145,8 +145,7 @@ ReceiveLedger::Flow* ReceiveLedger::open(const FlowKey& key) {
   if (link.flow_count == kLinkFlowsMax) return nullptr;
   ++link.flow_count;
   Flow& flow = flows_.add(key.word(), {.key = key, .only = kSeveral});
-  const Route route = node_.route_of(key.type);
-  flow.told = route.is_live ? route.receivers.without(lagging_) : route.receivers;
+  flow.told = served_by(node_.route_of(key.type));
   set_active(flow, flow.told);
   update_route(flow);
   tell(flow, true);
@@ -173,9 +172,7 @@ void ReceiveLedger::add_peer(NodeId node) {
 }
 
 void ReceiveLedger::forget_peer(NodeId node) {
-  flows_.for_each([&](Flow& flow) {
-    if (flow.key.node == node) close(flow);
-  });
+  flows_.for_each(node, [this](Flow& flow) { close(flow); });
   links_[node.value] = {};
   has_news_ = true;
 }
@@ -200,7 +197,7 @@ void ReceiveLedger::set_active(Flow& flow, const EndpointSet& active) {
 // message can have passed another. Otherwise the sender has to make way first.
 void ReceiveLedger::update_route(Flow& flow) {
   const Route route = node_.route_of(flow.key.type);
-  const EndpointSet told = route.is_live ? route.receivers.without(lagging_) : route.receivers;
+  const EndpointSet told = served_by(route);
   Link& link = links_[flow.key.node.value];
   EndpointSet active = flow.active.without(flow.active.without(told));
   if (!told.without(flow.told).is_empty()) {
@@ -252,9 +249,7 @@ void ReceiveLedger::tell(Flow& flow, bool is_urgent) {
 void ReceiveLedger::repeat_records(NodeId node) {
   links_[node.value].is_starter_changed = grants_to(node);
   changes_.nodes |= bit_of(node);
-  flows_.for_each([&](Flow& flow) {
-    if (flow.key.node == node) tell(flow, true);
-  });
+  flows_.for_each(node, [this](Flow& flow) { tell(flow, true); });
 }
 
 bool ReceiveLedger::poll_record(NodeId node, CreditRecord& record) {

@@ -169,6 +169,9 @@ class ReceiveLedger {
   void on_demand(Flow& flow, const Note& note);
   void set_credit(Flow& flow, Amount limit, std::uint8_t block_order);
   void set_active(Flow& flow, const EndpointSet& active);
+  EndpointSet served_by(const Route& route) const {
+    return route.is_live ? route.receivers.without(lagging_) : route.receivers;
+  }
   void update_route(Flow& flow);
   void set_flag(Flow& flow, std::uint8_t flag, bool is_set);
   void tell(Flow& flow, bool is_urgent);

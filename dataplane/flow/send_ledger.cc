@@ -123,8 +123,8 @@ SendLedger::Flow* SendLedger::find_or_add_flow(const FlowKey& key, std::uint16_t
   if (Flow* const found = flows_.find(key.word())) return found;
   Link& link = links_[key.node.value];
   if (link.flow_count >= kLinkFlowsMax * 3 / 4) {
-    flows_.for_each([&](Flow& flow) {
-      if (flow.key.node != key.node || flow.queues != nullptr) return;
+    flows_.for_each(key.node, [&](Flow& flow) {
+      if (flow.queues != nullptr) return;
       flow.flags |= kRecordRecall;
       make_due(flow);
     });
@@ -310,7 +310,11 @@ void SendLedger::drop_lines(Matches matches) {
     if (!matches(*line)) return false;
     while (line->first != nullptr) {
       while (line->first->first != nullptr) carrier_.on_not_sent(pop(*line->first));
-      make_due(*line->first->flow);
+      // What blocked the flow may be gone. The receiver does not answer a question about messages
+      // that have credit, so the flow's other queues find out anew.
+      Flow& flow = *line->first->flow;
+      flow.is_blocked = flow.has_asked = false;
+      make_due(flow);
       settle(line->first);
     }
     lines_.remove(*line);
@@ -325,9 +329,7 @@ void SendLedger::forget_owner(std::uint16_t owner) {
 void SendLedger::forget_peer(NodeId node) {
   drop_lines([node](const Line& line) { return line.node == node; });
   std::erase_if(due_, [node](const Flow* flow) { return flow->key.node == node; });
-  flows_.for_each([&](Flow& flow) {
-    if (flow.key.node == node) flows_.remove(flow);
-  });
+  flows_.for_each(node, [this](Flow& flow) { flows_.remove(flow); });
   links_[node.value] = {};
 }
 

@@ -1,6 +1,7 @@
 // What the sender hears in records, and says in notes. A flow has one note in flight at a time.
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "dataplane/flow/send_ledger.h"
 
@@ -64,8 +65,8 @@ void SendLedger::plan_reroute(Flow& flow) const {
 void SendLedger::on_cancelled(NodeId node, Priority priority) {
   stream_of(node, priority).needs_sync = true;
   changed_ |= bit_of(node);
-  flows_.for_each([&](Flow& flow) {
-    if (flow.key.node != node || flow.key.priority != priority || flow.needs_sync) return;
+  flows_.for_each(node, [&](Flow& flow) {
+    if (flow.key.priority != priority || flow.needs_sync) return;
     flow.needs_sync = true;
     make_due(flow);
   });

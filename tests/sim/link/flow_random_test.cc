@@ -95,7 +95,7 @@ class Trial {
         }
       }
       if (below(20) == 0) change_binding();
-      if (below(2'000) == 0) end_writer();
+      if (below(shape_.seed % 2 == 0 ? 2'000 : 200) == 0) end_writer();
     });
   }
   void change_binding() {
@@ -195,6 +195,12 @@ TEST(RandomFlows, KeepAllRules) {
     std::make_unique<Trial>(seed)->run();
     if (HasFailure()) return;
   }
+}
+
+// A program ends while its long message blocks a flow, and another one's short messages have
+// credit.
+TEST(RandomFlows, GoOnWhenTheSenderThatBlockedAFlowEnds) {
+  std::make_unique<Trial>(304'720)->run();
 }
 
 }  // namespace
