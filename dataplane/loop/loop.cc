@@ -158,6 +158,10 @@ void Loop::rest(Nanos now) {
   // Programs have the default slice, and a loop that yields to them needs the same.
   const bool yields = may_spin && spin.yields;
   if (std::exchange(has_default_slice_, yields) != yields) set_slice(yields ? 0 : kSliceNs);
+  if (yields && work_ != 0) {
+    for (Pollable* member : members_) reply_watch_.on_pass(member->take_traffic(), now);
+  }
+  if (yields && reply_watch_.keeps_cpu(now)) return;
   if (work_ != 0) {
     if (yields) spin.pause();  // the receiver may be waiting for this CPU
   } else if ((may_spin && !spin.is_over(now - last_work_, now)) || !sleep(now)) {

@@ -21,6 +21,7 @@
 #include "dataplane/loop/loop_calls.h"
 #include "dataplane/loop/loop_report.h"
 #include "dataplane/loop/pollable.h"
+#include "dataplane/loop/reply_watch.h"
 #include "dataplane/system/file_descriptor.h"
 #include "dataplane/system/loop_clock.h"
 
@@ -110,6 +111,7 @@ class Loop {
   Nanos waiting_since_;
   Nanos rested_;            // when it last could have yielded
   std::uint32_t work_ = 0;  // of the latest pass
+  ReplyWatch reply_watch_;
   bool has_default_slice_ = false;
   Nanos credit_until_;  // see is_lively()
   std::uint64_t passes_credited_ = 0;

@@ -30,6 +30,9 @@ class Pollable {
   virtual void on_signal() {}
   // False when new work causes no signal: the loop then sleeps only for a moment.
   virtual bool has_signal() const { return true; }
+  // The programs' messages that have passed to or from peers since the previous call.
+  enum class Traffic : std::uint8_t { kNone, kOneOut, kOneIn, kMore };
+  virtual Traffic take_traffic() { return Traffic::kNone; }
   // The loop's policy changed.
   virtual void on_idle(IdlePolicy) {}
 };

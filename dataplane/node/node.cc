@@ -162,6 +162,7 @@ SendResult Node::Impl::fault_of(const OutboundMessage& message, std::uint32_t& l
 
 std::uint32_t Node::Impl::offer(std::span<const OutboundMessage> messages, SendResult& refusal) {
   Link& link = *find_peer(messages.front().to)->link;
+  messages_out += messages.size();
   if (messages.size() > 1) return link.offer_burst(messages, refusal);
   refusal = link.offer(messages.front());
   return refusal == SendResult::kAccepted ? 1 : 0;

@@ -83,6 +83,7 @@ class Node final : public Pollable {
   Nanos next_deadline() const override;
   int wait_descriptor() const override;  // its queue's
   bool has_signal() const override;
+  Traffic take_traffic() override;
 
   // Endpoints live until detach() returned, and `index` (below kEndpointsMax) names them.
   void attach(std::uint16_t index, Endpoint& endpoint);

@@ -222,6 +222,7 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink, Router::Links {
     std::array<ReceivedFrame, kRunFramesMax> frames;
   } run;
 
+  std::uint64_t messages_out = 0, delivered_before = 0;  // for take_traffic()
   Nanos sent_at;  // the latest pass in which a port took packets
   Nanos dead_after;
   bool is_leaving = false;

@@ -309,6 +309,14 @@ void Node::close(Nanos now) {
 
 // ---- sleeping ----
 
+Pollable::Traffic Node::take_traffic() {
+  const std::uint64_t delivered = impl_->delivery.statistics().delivered;
+  const std::uint64_t in = delivered - std::exchange(impl_->delivered_before, delivered);
+  const std::uint64_t out = std::exchange(impl_->messages_out, 0);
+  if (in + out != 1) return in + out == 0 ? Traffic::kNone : Traffic::kMore;
+  return in == 1 ? Traffic::kOneIn : Traffic::kOneOut;
+}
+
 bool Node::arm() {
   bool idle = impl_->first_port.arm();
   impl_->delivery.for_each_endpoint([&](Endpoint& endpoint) { idle = endpoint.arm() && idle; });

@@ -469,5 +469,38 @@ TEST(BlindSleep, IsShortAfterWorkAlsoOnACrowdedCpu) {
   EXPECT_EQ(crowded_blind_sleep(seconds(1), usual), milliseconds(2));
 }
 
+// Returns whether the loop has kept its CPU for the reply.
+bool exchange(ReplyWatch& watch, Nanos& now, Nanos reply_time) {
+  watch.on_pass(Pollable::Traffic::kOneOut, now);
+  const bool keeps_cpu = watch.keeps_cpu(now);
+  now = now + reply_time;
+  EXPECT_EQ(watch.keeps_cpu(now), keeps_cpu && reply_time < ReplyWatch::kWaitMax);
+  watch.on_pass(Pollable::Traffic::kOneIn, now);
+  EXPECT_FALSE(watch.keeps_cpu(now)) << "the program needs it now";
+  return keeps_cpu;
+}
+
+TEST(ReplyWatch, KeepsTheCpuOnlyWhileRepliesAreQuick) {
+  ReplyWatch watch;
+  Nanos now = seconds(1);
+  const auto waits_of = [&](int exchanges, Nanos reply_time) {
+    int waits = 0;
+    for (int i = 0; i < exchanges; ++i) waits += exchange(watch, now, reply_time) ? 1 : 0;
+    return waits;
+  };
+  EXPECT_EQ(waits_of(100, microseconds(20)), 99);
+  EXPECT_LT(waits_of(10'000, microseconds(100)), 25);
+  EXPECT_GE(waits_of(2'024, microseconds(20)), 1'000);
+}
+
+TEST(ReplyWatch, LeavesTheCpuToAProgramThatSendsAStream) {
+  ReplyWatch watch;
+  for (const auto traffic : {Pollable::Traffic::kOneOut, Pollable::Traffic::kOneOut,
+                             Pollable::Traffic::kMore, Pollable::Traffic::kOneOut}) {
+    watch.on_pass(traffic, seconds(1));
+    EXPECT_FALSE(watch.keeps_cpu(seconds(1)));
+  }
+}
+
 }  // namespace
 }  // namespace ringroad
