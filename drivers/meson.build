@@ -16,7 +16,7 @@ cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, 
 # The port over the kernel's UDP sockets.
 udp_lib = static_library('udp_port',
   'udp/backlog.cc', 'udp/port.cc', 'udp/queue.cc', 'udp/receiver.cc', 'udp/sender.cc',
-  'udp/carrier_watch.cc', 'udp/socket.cc',
+  'udp/carrier_watch.cc', 'udp/routes.cc', 'udp/socket.cc',
   cpp_args: fast_path_arguments,
   dependencies: [base_dep, net_dep, cards_dep, dpdk_dep, threads_dep])
 

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -140,6 +141,12 @@ class PortQueue {
   }
   virtual void commit_datagrams(const IpEndpoint& /*from*/, const IpEndpoint& /*to*/,
                                 std::span<const std::span<std::byte>> /*datagrams*/) {}
+  // For a socket: one of the kSourcePorts UDP ports that this queue sends from at that address.
+  // Port 0 is the one that the node listens at.
+  virtual std::optional<std::uint16_t> source_port(const IpAddress& /*from*/,
+                                                   std::uint8_t /*choice*/) const {
+    return std::nullopt;
+  }
   // Whether the other end's core is so far that many bytes get there sooner past the caches.
   virtual bool is_reader_far() const { return true; }
   virtual void publish() {}

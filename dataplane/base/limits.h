@@ -8,7 +8,8 @@ namespace ringroad {
 
 inline constexpr std::size_t kNodesMax = 64;
 inline constexpr std::size_t kPriorities = 8;
-inline constexpr std::size_t kLanesMax = 16;  // of a link
+inline constexpr std::size_t kLanesMax = 16;     // of a link
+inline constexpr std::uint8_t kSourcePorts = 4;  // of UDP, that each lane chooses from
 // Packets in a ring from one io lcore to another; a power of two.
 inline constexpr std::uint32_t kLcoreRingPackets = 512;
 

@@ -9,6 +9,7 @@
 //   probe       probe timeout after the last frame that asks for an acknowledgement, doubling
 //   retry       of a priority whose messages the peer has no room for: SendStream::retry_time
 //   pace        CongestionWindow::release_time
+//   trial       while the lane shares its source port: SourcePorts::next_deadline
 //   keepalive   keepalive_interval of silence: a ping
 //   repair      each kRepairLook after frames became shorter: see LinkSender::is_stuck()
 //   controls    at once, where maybe_postpone() has put them off
@@ -36,7 +37,8 @@ Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now,
       path_(config_, *this, statistics_, memory_.get()),
       sender_(config_, sink, statistics_, path_),
       receiver_(config_, sink, statistics_, memory_.get()),
-      acks_(config_, statistics_, path_, receiver_, sink.ring_shares()) {
+      acks_(config_, statistics_, path_, receiver_, sink.ring_shares()),
+      ports_(config.source_ports) {
   RR_CHECK(config_.frame_bytes_max >= kFrameBytesMaxLeast &&
            config_.frame_bytes_max <= kFrameBytesMax);
   RR_CHECK(config_.lane < kLanesMax);
@@ -122,7 +124,8 @@ void Link::run_timers(Nanos now) {
     if (sender_.is_cautious()) sender_.fit_to_path(path_.watch_size(now), now);
   }
   sender_.run_retries(now);
-  path_.on_time(liveness_.dead_after(), now);
+  if (path_.on_time(liveness_.dead_after(), now)) ports_.on_probe(path_.probe_count());
+  if (ports_.on_time(now)) path_.want_ping();  // a trial follows a frame
   if (path_.packets().count() == 0 && now >= liveness_.keepalive_time()) {
     // From now on, and not from when it leaves: a port that cannot send is silence like any other.
     path_.want_ping();
@@ -136,7 +139,7 @@ Nanos Link::find_deadline() const {
   const bool is_pinging =
       path_.packets().count() > 0 || (path_.is_ping_due() && liveness_.is_owed());
   Nanos deadline = std::min(session_.next_deadline(), acks_.next_deadline());
-  deadline = std::min(deadline, sender_.next_deadline());
+  deadline = std::min(deadline, std::min(sender_.next_deadline(), ports_.next_deadline()));
   deadline = std::min(deadline, path_.next_deadline(liveness_.dead_after()));
   deadline = std::min(deadline, liveness_.dead_time(path_.round_trip().typical()));
   return is_pinging ? deadline : std::min(deadline, liveness_.keepalive_time());
@@ -154,8 +157,14 @@ void Link::set_keepalive_interval(Nanos interval) {
 
 // ---- the path ----
 
-void Link::on_new_way() {
+void Link::restart_ports(Nanos now) {
+  ports_.restart(is_up() ? now : kNever);
+  sink_.on_source_port(config_.peer);
+}
+
+void Link::on_new_way(Nanos now) {
   const Change change(*this);
+  restart_ports(now);
   session_.repeat_hello();
   if (is_up()) path_.probe_now();
 }
@@ -202,6 +211,7 @@ void Link::begin_session(Nanos now) {
   sender_.begin(session_.peer_limits());
   receiver_.begin(path_.agreed_frame_bytes(), path_.trailer_bytes());
   liveness_.on_word(false, now);
+  restart_ports(now);
   sink_.on_link_state(config_.peer, LinkState::kUp);
 }
 
@@ -211,6 +221,7 @@ void Link::end_session(bool is_told_all) {
   receiver_.end();
   acks_.reset();
   path_.reset();
+  restart_ports(kNever);
   credit_due_ = CreditDue::kNo;
   postponed_bytes_ = 0;
 }

@@ -11,8 +11,8 @@
 // priority only.
 //
 // This class coordinates parts that own their state: LinkSession (whom it talks to), LinkPath (how
-// much leaves when), LinkSender, LinkReceiver, LinkAcks and Liveness. None of them knows the link.
-// Invariant: packet numbers never repeat in a session.
+// much leaves when), LinkSender, LinkReceiver, LinkAcks, Liveness and SourcePorts. None of them
+// knows the link. Invariant: packet numbers never repeat in a session.
 //
 // A link to a peer may have several lanes. Each is an object of this class, with a number that its
 // frames name. Lane 0 leads: the others open, close and get their secrets by follow().
@@ -35,6 +35,7 @@
 #include "dataplane/core/link_session.h"
 #include "dataplane/core/link_types.h"
 #include "dataplane/core/liveness.h"
+#include "dataplane/core/source_ports.h"
 
 namespace ringroad {
 
@@ -166,11 +167,27 @@ class Link final : private PacketOwner {
   Nanos last_received() const { return liveness_.last_received(); }
   // Frames take another way from now on: asks at once for what may have got lost on the old one. If
   // nothing is under way, it sends a word, so that the peer sees the new way.
-  void on_new_way();
+  void on_new_way(Nanos now);
   // Whether both ends of this session answer echoes.
   bool has_echoes() const { return is_up() && session_.uses(kExtensionEchoes); }
   // Writes a frame for a path of the caller's choice, and returns its size. Needs has_echoes().
   [[gnu::cold]] std::size_t write_echo(Echo echo, std::span<std::byte> out);
+
+  // Which of its kSourcePorts UDP source ports the frames of poll_frames() leave from.
+  std::uint8_t source_port() const { return ports_.present(); }
+  // Whether a trial shall follow them. It leaves from the port of the latest take_trial_port().
+  bool has_trial() const { return ports_.has_trial(); }
+  std::uint8_t take_trial_port() { return ports_.next_other(); }
+  [[gnu::cold]] std::size_t write_trial(Nanos now, std::span<std::byte> out);
+  // A link that fails to connect has no session for trials. So each of its frames, which then have
+  // at most kSessionFrameBytesMax, is sent copies_of() more times, from take_trial_port().
+  bool wants_copies(Nanos now) const {
+    return state() == LinkState::kConnecting && config_.source_ports != SourcePortUse::kFixed &&
+           now - session_.trying_since() >= kCopiesAfter;
+  }
+  [[gnu::cold]] static std::uint8_t copies_of(std::span<const std::byte> frame);
+  static constexpr std::size_t kSessionFrameBytesMax =
+      kFrameHeaderBytes + kHandshakeBytesMax + kChecksumBytes;
 
   LinkState state() const { return session_.state(); }
   Backpressure backpressure(Priority priority) const;
@@ -216,6 +233,7 @@ class Link final : private PacketOwner {
 
  private:
   static constexpr std::size_t kPostponedSlots = 4;  // an acknowledgement, an outcome, a window
+  static constexpr Nanos kCopiesAfter = milliseconds(250);  // most links are up by then
 
   enum class CreditDue : std::uint8_t { kNo, kSoon, kNow };
 
@@ -249,6 +267,7 @@ class Link final : private PacketOwner {
   Nanos first_round_trip(Nanos now) const;
   [[gnu::cold]] void begin_session(Nanos now);
   [[gnu::cold]] void end_session(bool is_told_all = false);
+  [[gnu::cold]] void restart_ports(Nanos now);
   [[gnu::cold]] void adopt_secret(const LinkSecret& secret, bool sends, Nanos end);
 
   // link_frames.cc: frames out
@@ -270,6 +289,7 @@ class Link final : private PacketOwner {
   void run_postponed();
   void on_control(const std::byte* record, Nanos now);
   void on_ack(const std::byte* record, Nanos now);
+  [[gnu::cold]] void judge_trials(const std::byte* record, bool is_answer, Nanos now);
   void on_controls_acked(const SentPacket& packet) override;
   bool was_refused(const SentPacket& packet) const override { return sender_.was_refused(packet); }
   std::uint32_t send_again(const SentPacket& packet) override;
@@ -301,6 +321,7 @@ class Link final : private PacketOwner {
   LinkSender sender_;
   LinkReceiver receiver_;
   LinkAcks acks_;
+  SourcePorts ports_;
 
   // Controls of the latest frame that still wait, and since when: see maybe_postpone().
   std::array<std::byte, kPostponedSlots * kRecordSlotBytes> postponed_;

@@ -72,6 +72,28 @@ std::size_t Link::write_size_probe(Nanos now, std::span<std::byte> out) {
   return session_.finish(draft, number, 0, out);
 }
 
+// A ping that is never sent again, and whose loss counts for nothing. During a silence it has an
+// acknowledgement too: the peer may be waiting for that of its own trial.
+std::size_t Link::write_trial(Nanos now, std::span<std::byte> out) {
+  const Change change(*this, false);
+  const std::uint64_t number = path_.packets().next_number();
+  session_.set_reader(FrameReader::kThisCore);
+  FrameDraft draft = session_.draft(out, path_.frame_bytes());
+  if (SentPacket unkept{}; path_.probe_count() != 0) (void)acks_.put(draft, unkept, session_, now);
+  draft.add(PingRecord{});
+  path_.skip();
+  ports_.on_trial_sent(number);
+  const std::size_t bytes = session_.finish(draft, number, 0, out);
+  session_.close_frames();
+  return bytes;
+}
+
+// The peer limits the rate of handshakes, so those take the other ports in turns.
+std::uint8_t Link::copies_of(std::span<const std::byte> frame) {
+  const auto kind = static_cast<FrameKind>(load_record<FrameHeader>(frame.data()).kind);
+  return kind == FrameKind::kHandshake ? 1 : kSourcePorts - 1;
+}
+
 // Of a frame with messages that has just left. Only the sender knows that more frames follow. On a
 // long path they may wait for the pacer, or for the acknowledgement of an earlier frame. On a short
 // path between cards, the controller needs every round trip.
@@ -324,12 +346,25 @@ void Link::on_ack(const std::byte* record, Nanos now) {
   if (stalled.any()) [[unlikely]]
     sender_.on_stalled(stalled, now);
   const bool was_long_path = path_.congestion().is_long_path();
-  if (!path_.on_ack(record, now - acks_.came(), now)) return;
+  const bool is_answer = path_.on_ack(record, now - acks_.came(), now);
+  if (ports_.is_watching()) [[unlikely]]
+    judge_trials(record, is_answer, now);
+  if (!is_answer) return;
   liveness_.set_owed(path_.packets().count() > 0);
   if (path_.congestion().is_long_path() != was_long_path) [[unlikely]]
     receiver_.set_long_path(!was_long_path);
   if (sender_.is_cautious() || path_.size().has_black_hole()) [[unlikely]]
     sender_.fit_to_path(path_.watch_size(now), now);
+}
+
+void Link::judge_trials(const std::byte* record, bool is_answer, Nanos now) {
+  std::array<PacketRange, kAckRangesMax> ranges;
+  const auto move =
+      ports_.on_ack(std::span(ranges).first(read_ack(record, ranges)), is_answer, now);
+  if (move == SourcePorts::Move::kNone) return;
+  sink_.on_source_port(config_.peer);
+  if (move == SourcePorts::Move::kAfterSilence) ++statistics_.source_port_changes;
+  if (!is_answer && path_.probe_count() != 0) path_.probe_now();
 }
 
 void Link::on_controls_acked(const SentPacket& packet) {

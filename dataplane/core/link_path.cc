@@ -290,9 +290,11 @@ void LinkPath::send_probe() {
   pings_alone_ = probe_count_ % 2 == 0;
 }
 
-void LinkPath::on_time(Nanos dead_after, Nanos now) {
-  if (now >= probe_deadline(dead_after)) send_probe();
+bool LinkPath::on_time(Nanos dead_after, Nanos now) {
+  const bool probes = now >= probe_deadline(dead_after);
+  if (probes) send_probe();
   open_window(now);
+  return probes;
 }
 
 void LinkPath::probe_now() {

@@ -112,11 +112,12 @@ class LinkPath {
   [[nodiscard]] bool on_ack(const std::byte* record, Nanos waited, Nanos now);
   // Returns how many frames are lost.
   std::uint32_t detect_lost(Nanos now);
-  // Sends a probe if one is due, and releases what waits for the pace.
-  void on_time(Nanos dead_after, Nanos now);
+  // Sends a probe if one is due, and returns whether it did. Releases what waits for the pace.
+  bool on_time(Nanos dead_after, Nanos now);
   Nanos next_deadline(Nanos dead_after) const {
     return std::min(std::min(sent_.loss_time(), open_time_), probe_deadline(dead_after));
   }
+  std::uint32_t probe_count() const { return probe_count_; }
   bool is_unprobed() const { return probe_count_ == 0 && sent_.count() > 0; }
   // Asks at once for what may have got lost.
   void probe_now();

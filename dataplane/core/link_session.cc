@@ -232,6 +232,7 @@ LinkSession::Verdict LinkSession::on_hello(const FrameHeader& header, const Hell
   if (state_ == LinkState::kConnecting) {
     if (!is_first && destination != own_) return {FrameError::kSession};
     const bool is_known = candidate_.hears && source == candidate_.peer;
+    if (source != candidate_.peer && !candidate_.hears) candidate_since_ = now;
     note_candidate(source, !is_first, record, header.packet_number);
     if (is_first) {
       reply_hello(own_, source);

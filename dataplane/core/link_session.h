@@ -53,6 +53,8 @@ class LinkSession {
   SessionId own() const { return own_; }
   SessionId peer() const { return peer_; }
   Nanos connecting_since() const { return connecting_since_; }
+  // The same, or when the peer's present attempt was first heard, if that is later.
+  Nanos trying_since() const { return std::max(connecting_since_, candidate_since_); }
   bool encrypts_otherwise() const { return encrypts_otherwise_; }
   bool is_peer_outdated() const { return is_peer_outdated_; }
 
@@ -209,7 +211,7 @@ class LinkSession {
   Prng prng_;
   std::uint32_t last_session_ = 0;  // drawn
   Candidate candidate_;
-  Nanos connecting_since_;
+  Nanos connecting_since_, candidate_since_;
   Nanos hello_time_, hello_interval_;
   Nanos proof_time_;                 // not before
   Nanos answer_time_;                // when a hello of a peer that hears us is answered again

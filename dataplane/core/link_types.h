@@ -20,6 +20,13 @@
 
 namespace ringroad {
 
+// How a lane uses its kSourcePorts UDP source ports: see SourcePorts.
+enum class SourcePortUse : std::uint8_t {
+  kFixed,          // there is only one path
+  kAllOwn,         // it moves when its port falls silent
+  kFirstIsShared,  // it also leaves port 0 as soon as another one works
+};
+
 struct LinkConfig {
   NodeId self;
   NodeId peer;
@@ -49,6 +56,7 @@ struct LinkConfig {
   // Pad a frame that is almost full, for ports that send frames of equal size in one system call.
   bool pads_frames = false;
   bool backs_off_on_loss = false;  // has a congestion window also without kFeatureWaits
+  SourcePortUse source_ports = SourcePortUse::kFixed;
   // In an exchange of requests and replies, an acknowledgement waits this long to share the frame
   // of the next message. For ports where each frame costs a system call.
   Nanos reply_wait{};
@@ -86,11 +94,12 @@ struct LinkStatistics {
   std::uint64_t frames_lost = 0;             // later ones arrived; not those that a probe follows
   std::uint64_t messages_retransmitted = 0;  // counts messages or fragments
   std::uint64_t probes_sent = 0;
-  std::uint64_t duplicate_messages = 0;  // arrived again and were discarded
-  std::uint64_t fragments_refused = 0;   // overlapping or beyond the message
-  std::uint64_t beyond_window = 0;       // the peer sent what it had no credit for
-  std::uint64_t held_frames_full = 0;    // a frame was left unacknowledged for want of room
-  std::uint64_t sessions = 0;            // how often the link came up
+  std::uint64_t source_port_changes = 0;  // because a port fell silent
+  std::uint64_t duplicate_messages = 0;   // arrived again and were discarded
+  std::uint64_t fragments_refused = 0;    // overlapping or beyond the message
+  std::uint64_t beyond_window = 0;        // the peer sent what it had no credit for
+  std::uint64_t held_frames_full = 0;     // a frame was left unacknowledged for want of room
+  std::uint64_t sessions = 0;             // how often the link came up
   // Messages sent again although the first copy was acknowledged later.
   std::uint64_t messages_resent_needlessly = 0;
   std::uint64_t outcomes[4] = {};  // by Outcome, from kDelivered on
@@ -196,6 +205,8 @@ class LinkSink {
   // they must deliver next: the node needs the other buffers to receive at all.
   [[nodiscard]] virtual bool can_spare_frames() const { return true; }
   virtual void on_link_state(NodeId peer, LinkState state) = 0;
+  // Link::source_port() may have changed.
+  virtual void on_source_port(NodeId /*peer*/) {}
   // Link::is_peer_outdated() has become true. It holds until the link is up again.
   virtual void on_peer_outdated(NodeId /*peer*/) {}
   // From the peer's control process, for ours. Anybody who sees the wire can have sent it.

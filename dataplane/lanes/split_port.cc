@@ -95,6 +95,10 @@ class SplitPort::Queue final : public PortQueue, private DatagramsSink {
                         std::span<const std::span<std::byte>> datagrams) override {
     queue_->commit_datagrams(from, to, datagrams);
   }
+  std::optional<std::uint16_t> source_port(const IpAddress& from,
+                                           std::uint8_t choice) const override {
+    return queue_ == nullptr ? std::nullopt : queue_->source_port(from, choice);
+  }
   void publish() override {
     if (queue_ != nullptr) queue_->publish();
   }

@@ -24,6 +24,7 @@ inline LinkConfig link_config_of(const LimitsConfig& limits, const PortConfig& p
   // On other ports, packets wait for the kernel first, which Wire::waited_max() does not count.
   if (port.kind != PortKind::kNic) link.features &= ~kFeatureWaits;
   link.backs_off_on_loss = crosses_networks(port.kind);
+  if (crosses_networks(port.kind)) link.source_ports = SourcePortUse::kAllOwn;
   link.copied_frames_max = limits.copied_frames(port);
   return link;
 }
@@ -34,6 +35,8 @@ inline void fit_to_socket(LinkConfig& link, std::uint32_t receive_buffer_bytes) 
   link.window_bytes = std::min(link.window_bytes, receive_buffer_bytes);
   link.reply_wait = microseconds(250);
   link.pads_frames = true;
+  // Port 0 is the one that the node listens at, which any firewall between nodes lets through.
+  if (link.lane != 0) link.source_ports = SourcePortUse::kFirstIsShared;
   link.queue_bytes_ample = 768 * 1024;  // twelve sends with GSO
 }
 

@@ -113,6 +113,9 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink, Router::Links {
     if (Endpoint* system = delivery.system()) system->on_handshake(peer, bytes);
   }
   void on_echo(NodeId peer, Echo echo) override;
+  void on_source_port(NodeId id) override {
+    if (Peer* const peer = find_peer(id)) peer->destination = way_to(*peer);
+  }
   void on_peer_outdated(NodeId peer) override {
     newly_outdated |= std::uint64_t{1} << (peer.value - 1);
   }
@@ -163,8 +166,12 @@ struct Node::Impl final : Sender, LinkSink, DatagramsSink, Router::Links {
     return second_port != nullptr && path == 1 ? *second_port : first_port;
   }
   Wire& wire_of(const Peer& peer);
-  Stack::Destination way_to(const Peer& peer) { return way_to(peer, peer.way.path()); }
-  Stack::Destination way_to(const Peer& peer, std::uint8_t path);
+  Stack::Destination way_to(const Peer& peer) {
+    return way_to(peer, peer.way.path(), peer.link->source_port());
+  }
+  Stack::Destination way_to(const Peer& peer, std::uint8_t path, std::uint8_t source_port);
+  [[gnu::cold]] void send_trials(Peer& peer, Nanos now);
+  [[gnu::cold]] void send_with_copies(Peer& peer, Nanos now);
   void choose_ways(Nanos now);
   Nanos ways_due() const;
   void note_way(Peer& peer, const IpAddress& source, Nanos now);

@@ -259,7 +259,14 @@ bool Node::Impl::run_timers(Nanos now) {
     Peer& peer = peers_[index];
     Wire& out = wire_of(peer);
     if (out.is_full()) continue;  // it holds up its own links alone
-    if (peer.link->has_work()) out.send_from(*peer.link, peer.destination, now);
+    if (!peer.link->has_work()) continue;
+    if (peer.link->wants_copies(now)) [[unlikely]] {
+      send_with_copies(peer, now);
+      continue;
+    }
+    out.send_from(*peer.link, peer.destination, now);
+    if (peer.link->has_trial()) [[unlikely]]
+      send_trials(peer, now);
   }
   if (++first_link >= links) first_link = 0;
   std::uint32_t sent = 0;

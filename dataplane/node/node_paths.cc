@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "dataplane/base/check.h"
 #include "dataplane/net/lane_port.h"
 #include "dataplane/node/node_impl.h"
 #include "dataplane/system/text.h"
@@ -33,19 +34,20 @@ Pollable* Node::second_port() { return impl_->second_port.get(); }
 
 Wire& Node::Impl::wire_of(const Peer& peer) { return port_of(peer.way.path()).wire; }
 
-// Where its frames go, with the UDP source port of this lane.
-Stack::Destination Node::Impl::way_to(const Peer& peer, std::uint8_t path) {
+// Where its frames go, from one of this lane's kSourcePorts UDP source ports.
+Stack::Destination Node::Impl::way_to(const Peer& peer, std::uint8_t path,
+                                      std::uint8_t source_port) {
   const PeerConfig& ends = peer.config;
   const bool is_second = path == 1 && ends.second_address.has_value();
   const IpAddress to = is_second ? *ends.second_address : ends.address;
   const std::uint16_t udp_port = is_second ? ends.second_port.value_or(kUdpPortDefault) : ends.port;
-  const Stack& stack = port_of(path).wire.stack();
-  if (stack.config().is_behind_kernel) {
-    return stack.destination(to, udp_port, stack.config().udp_port);
-  }
-  const IpAddress from =
-      to.is_ipv4() ? IpAddress{stack.config().address} : stack.config().ipv6.address;
-  return stack.destination(to, udp_port, lane_port(lane, from, to, udp_port));
+  const Wire& wire = port_of(path).wire;
+  const StackConfig& own = wire.stack().config();
+  const IpAddress from = to.is_ipv4() ? IpAddress{own.address} : own.ipv6.address;
+  const std::uint16_t from_port =
+      own.is_behind_kernel ? wire.queue().source_port(from, source_port).value_or(own.udp_port)
+                           : lane_port(lane, source_port, from, to, udp_port);
+  return wire.stack().destination(to, udp_port, from_port);
 }
 
 // A peer with one endpoint, of a node with one port, has one way.
@@ -60,8 +62,7 @@ void Node::Impl::choose_ways(Nanos now) {
     const Nanos since = is_up ? peer.link->owed_since() : peer.since;
     const Nanos round_trip = is_up ? peer.link->statistics().smoothed_rtt : Nanos{};
     if (!peer.way.look(up, since, round_trip, now)) continue;
-    peer.destination = way_to(peer);
-    peer.link->on_new_way();
+    peer.link->on_new_way(now);  // which calls on_source_port()
   }
 }
 
@@ -81,6 +82,38 @@ Nanos Node::Impl::ways_due() const {
     return peer.link->state() == LinkState::kConnecting || peer.link->owed_since() != kNever;
   });
   return std::min(echo_time, is_waiting ? pass_time + PathChoice::kSilenceMax / 4 : kNever);
+}
+
+// ---- other source ports ----
+
+void Node::Impl::send_trials(Peer& peer, Nanos now) {
+  Wire& out = wire_of(peer);
+  const auto write = [&](std::span<std::byte> room) { return peer.link->write_trial(now, room); };
+  while (peer.link->has_trial() && !out.is_full() &&
+         out.send_one(way_to(peer, peer.way.path(), peer.link->take_trial_port()), now, write) !=
+             0) {
+  }
+}
+
+void Node::Impl::send_with_copies(Peer& peer, Nanos now) {
+  Wire& out = wire_of(peer);
+  std::array<std::byte, Link::kSessionFrameBytesMax> copy;
+  while (peer.link->has_work() && !out.is_full()) {
+    const std::size_t bytes = out.send_one(peer.destination, now, [&](std::span<std::byte> room) {
+      const std::size_t written = peer.link->poll_frame(now, room);
+      RR_CHECK(written <= copy.size());
+      std::copy_n(room.begin(), written, copy.begin());
+      return written;
+    });
+    if (bytes == 0) return;
+    const auto write_copy = [&](std::span<std::byte> room) {
+      std::copy_n(copy.begin(), bytes, room.begin());
+      return bytes;
+    };
+    for (std::uint8_t left = Link::copies_of(copy); left > 0 && !out.is_full(); --left) {
+      out.send_one(way_to(peer, peer.way.path(), peer.link->take_trial_port()), now, write_copy);
+    }
+  }
 }
 
 // ---- echoes ----
@@ -112,7 +145,10 @@ void Node::Impl::send_echoes(Nanos now) {
       while (!out.wire.is_full()) {
         const std::optional<Echo> echo = peer.watch.poll_echo(path);
         if (!echo) break;
-        out.wire.send_echo(*peer.link, *echo, way_to(peer, path), now);
+        const std::uint8_t source_port = path == peer.way.path() ? peer.link->source_port() : 0;
+        out.wire.send_one(way_to(peer, path, source_port), now, [&](std::span<std::byte> room) {
+          return peer.link->write_echo(*echo, room);
+        });
       }
       has_echoes_due = has_echoes_due || out.wire.is_full();
     }

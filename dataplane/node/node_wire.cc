@@ -176,12 +176,19 @@ void Wire::send_own(Nanos now) {
   }
 }
 
-void Wire::send_echo(Link& link, Echo echo, Stack::Destination to, Nanos now) {
-  if (stack_.route(to, now) != Route::kReady || ready_buffers(1) == 0) return;
+std::size_t Wire::send_one(Stack::Destination to, Nanos now,
+                           absl::FunctionRef<std::size_t(std::span<std::byte>)> write) {
+  if (stack_.route(to, now) != Route::kReady) {
+    ++statistics_.next_hop_unresolved;
+    return 0;
+  }
+  if (ready_buffers(1) == 0) return 0;
   const std::span<std::byte> room = room_of(spare_[spares_ - 1]);
-  const std::size_t bytes = link.write_echo(echo, room.subspan(to.headroom_bytes()));
+  const std::size_t bytes = write(room.subspan(to.headroom_bytes()));
+  if (bytes == 0) return 0;
   stack_.encapsulate(to, room.data(), bytes);
   add_to_burst(spare_[--spares_], to.headroom_bytes() + bytes, now);
+  return bytes;
 }
 
 // The burst has room.

@@ -17,6 +17,7 @@
 #include <optional>
 #include <span>
 
+#include "absl/functional/function_ref.h"
 #include "dataplane/core/link.h"
 #include "dataplane/net/stack.h"
 #include "dataplane/node/node.h"
@@ -86,8 +87,10 @@ class Wire {
       ++statistics_.next_hop_unresolved;
     }
   }
-  // Sends nothing while the next hop is unknown, or there is no buffer. Needs !is_full().
-  void send_echo(Link& link, Echo echo, Stack::Destination to, Nanos now);
+  // Sends the frame that write(room) makes, and returns its size as that does. 0: there is none,
+  // the next hop is unknown, or there is no buffer. Needs !is_full().
+  std::size_t send_one(Stack::Destination to, Nanos now,
+                       absl::FunctionRef<std::size_t(std::span<std::byte>)> write);
   bool is_full() const { return port_full_ || claim_full_; }
   // Returns how many packets have left since begin_send().
   std::uint32_t end_send();

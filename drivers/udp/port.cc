@@ -40,6 +40,9 @@ class UdpPort final : public Port {
                      " KB, which may limit the rate; fix: sysctl net.core.rmem_max=",
                      udp_port::kSocketBufferBytes));
     }
+    if (const absl::Status status = open_source_ports(); !status.ok()) {
+      fall_short(cat("source ports: ", message_of(status)));
+    }
     for (const IpEndpoint& local : options_.local) {
       if (local.port != kDiscoveryPort) {
         add_for_discovery(udp_port::open_discovery_socket(local.address));
@@ -85,15 +88,30 @@ class UdpPort final : public Port {
     }
     absl::Status status;
     for (std::size_t i = 0; i < queues_.size(); ++i) {
-      status.Update(queues_[i].add(std::move((*sockets)[i]), /*carries_frames=*/true));
+      status.Update(queues_[i].add(std::move((*sockets)[i]), udp_port::Queue::Use::kFrames));
     }
     return status;
+  }
+
+  // Without these, all frames leave from the port that the node listens at.
+  absl::Status open_source_ports() {
+    for (udp_port::Queue& queue : queues_) {
+      for (const IpEndpoint& local : options_.local) {
+        for (std::uint8_t choice = 1; choice < kSourcePorts; ++choice) {
+          auto socket = udp_port::open_source_socket(local.address, options_.dscp);
+          if (!socket.ok()) return socket.status();
+          absl::Status status = queue.add(*std::move(socket), udp_port::Queue::Use::kSource);
+          if (!status.ok()) return status;
+        }
+      }
+    }
+    return absl::OkStatus();
   }
 
   // Links to configured peers work without these.
   void add_for_discovery(absl::StatusOr<udp_port::Socket> socket) {
     const absl::Status status =
-        socket.ok() ? queues_.front().add(*std::move(socket), /*carries_frames=*/false)
+        socket.ok() ? queues_.front().add(*std::move(socket), udp_port::Queue::Use::kDiscovery)
                     : socket.status();
     if (!status.ok()) fall_short(cat("discovery: ", message_of(status)));
   }

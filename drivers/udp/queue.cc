@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cerrno>
 #include <utility>
 
@@ -16,13 +17,14 @@ constexpr std::uint32_t kBurstsToUnwatch = 4'096;
 
 }  // namespace
 
-absl::Status Queue::add(Socket socket, bool carries_frames) {
+absl::Status Queue::add(Socket socket, Use use) {
   if (!events_.valid()) events_.reset(::epoll_create1(EPOLL_CLOEXEC));
   sockets_.push_back(std::move(socket));  // at start
   if (!events_.valid() || !watch(EPOLL_CTL_ADD, &sockets_.back(), EPOLLIN)) {
     return absl::ErrnoToStatus(errno, "port udp: epoll");
   }
-  if (carries_frames) ++frame_sockets_;
+  if (use == Use::kFrames) ++frame_sockets_;
+  if (use != Use::kDiscovery) ++sending_sockets_;
   return absl::OkStatus();
 }
 
@@ -30,7 +32,7 @@ void Queue::close() {
   statistics_ = statistics();
   sender_.forget_sockets();
   sockets_.clear();
-  frame_sockets_ = unwatched_ = 0;
+  frame_sockets_ = sending_sockets_ = unwatched_ = 0;
   receiver_.discard();
 }
 
@@ -39,8 +41,8 @@ std::uint16_t Queue::receive(DatagramsSink* sink, std::span<rte_mbuf*> out) {
   std::size_t count = receiver_.take(out, statistics_);
   if (count == out.size()) return static_cast<std::uint16_t>(count);
   if (++bursts_ % kBurstsPerRareCheck == 0) count += receive_rare(out.subspan(count));
-  for (const Socket& socket : std::span(sockets_).first(frame_sockets_)) {
-    if (sender_.take_report_due(socket)) count += take_errors(socket, out.subspan(count));
+  for (unsigned due = sender_.take_reports_due(); due != 0; due &= due - 1) {
+    count += take_errors(sockets_[std::countr_zero(due)], out.subspan(count));
   }
   const std::uint64_t received_before = statistics_.packets_received;
   count += receive_frames(count == 0 ? sink : nullptr, out.subspan(count));
@@ -87,7 +89,7 @@ std::size_t Queue::receive_rare(std::span<rte_mbuf*> out) {
   for (const epoll_event& event : std::span(events).first(std::max(ready, 0))) {
     const Socket& socket = sockets_[event.data.u64];
     if ((event.events & EPOLLERR) != 0) count += take_errors(socket, out.subspan(count));
-    if (count == out.size() || event.data.u64 < frame_sockets_) continue;
+    if (count == out.size() || event.data.u64 < sending_sockets_) continue;
     if (!receiver_.read(socket, statistics_)) continue;
     // The kernel loops our own multicast back, for the other nodes of this host.
     const auto is_sender = [&](const Socket& own) {
@@ -108,6 +110,13 @@ PortQueue::Claim Queue::claim_datagrams(const IpEndpoint& from, const IpEndpoint
   if (!room.empty() && !sockets_.empty()) return Claim::kReady;
   ++statistics_.send_ring_full;
   return Claim::kFull;
+}
+
+std::optional<std::uint16_t> Queue::source_port(const IpAddress& from, std::uint8_t choice) const {
+  for (const Socket& socket : std::span(sockets_).first(sending_sockets_)) {
+    if (socket.local.address == from && choice-- == 0) return socket.local.port;
+  }
+  return std::nullopt;
 }
 
 std::uint16_t Queue::transmit_burst(std::span<rte_mbuf*> packets) {

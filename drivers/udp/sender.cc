@@ -73,13 +73,12 @@ int send_once(const Socket& socket, const IpEndpoint& to, std::span<std::byte> b
 
 std::size_t Sender::datagrams_allowed(const IpEndpoint& from, const IpEndpoint& to,
                                       std::size_t bytes_max) {
-  if (!watches_[0].backlog.is_on() && !watches_[1].backlog.is_on()) return kSegmentsMax;
   const Socket* const socket = socket_for(sockets_, from);
   Watch* const watch = socket == nullptr ? nullptr : watch_of(*socket);
   if (watch == nullptr || !watch->backlog.is_on()) return kSegmentsMax;
   flush();  // the backlog counts only what was sent
   const std::size_t count = watch->backlog.room(to, bytes_max, monotonic_now());
-  if (count == 0) watch->is_report_due = true;
+  if (count == 0) reports_due_ |= bit_of(*socket);
   return count;
 }
 
@@ -142,6 +141,7 @@ void Sender::flush() {
 
 void Sender::forget_sockets() {
   discard();
+  reports_due_ = 0;
   for (Watch& watch : watches_) watch.backlog.restart();
 }
 
@@ -204,7 +204,7 @@ int Sender::send_watched(const Run& run, std::span<std::byte> bytes) {
   const int error = send_once(socket, run.to, bytes, run.segment_bytes, is_marked);
   if (error == 0) {
     backlog.on_sent(run.to, bytes.size(), is_marked, now);
-    watch->is_report_due = watch->is_report_due || is_marked;
+    if (is_marked) reports_due_ |= bit_of(socket);
   } else if (is_marked && error == ENOBUFS) {
     backlog.skip_mark();
   } else if (is_marked) {

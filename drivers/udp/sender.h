@@ -46,11 +46,8 @@ class Sender {
     Watch* const watch = watch_of(socket);
     return watch == nullptr ? nullptr : &watch->backlog;
   }
-  // Whether a mark was sent on the socket, or a peer was held, since the previous call.
-  bool take_report_due(const Socket& socket) {
-    Watch* const watch = watch_of(socket);
-    return watch != nullptr && std::exchange(watch->is_report_due, false);
-  }
+  // A bit for each socket on which a mark was sent, or a peer was held, since the previous call.
+  unsigned take_reports_due() { return std::exchange(reports_due_, 0); }
 
   // As PortQueue::unroutable().
   std::uint64_t unroutable() const { return unroutable_; }
@@ -76,7 +73,6 @@ class Sender {
 
   // The kernel's queue of one socket for frames.
   struct Watch {
-    bool is_report_due = false;
     std::size_t unchecked_bytes = 0;  // sent since the clock was read
     Nanos next_check;                 // of the socket's queued bytes
     Backlog backlog;
@@ -86,6 +82,7 @@ class Sender {
     const auto index = static_cast<std::size_t>(&socket - sockets_.data());
     return socket.reports_marks && index < watches_.size() ? &watches_[index] : nullptr;
   }
+  unsigned bit_of(const Socket& socket) const { return 1U << (&socket - sockets_.data()); }
   void discard();
   bool send(Run& run);
   int send_datagrams(const Run& run, std::span<std::byte> bytes);
@@ -100,7 +97,9 @@ class Sender {
   std::size_t refusals_added_ = 0;
   std::uint64_t unroutable_ = 0;
   const Socket* full_socket_ = nullptr;
-  std::array<Watch, 2> watches_;  // by socket: those for IPv4 and IPv6 frames come first
+  unsigned reports_due_ = 0;
+  std::array<Watch, std::size_t{2} * kSourcePorts>
+      watches_;  // by socket: those that send frames come first
 
   std::array<Run, kRunsToFlush + kSegmentsMax> runs_;  // each datagram of a commit may start one
   std::size_t run_count_ = 0;

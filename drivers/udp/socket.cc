@@ -11,8 +11,10 @@
 #include <sys/socket.h>
 
 #include <array>
+#include <bit>
 #include <cerrno>
 #include <cstring>
+#include <span>
 
 #include "dataplane/base/limits.h"
 #include "dataplane/core/frame.h"
@@ -108,11 +110,20 @@ HostInterface interface_of(const IpAddress& address) {
   for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
     const int family = one->ifa_addr == nullptr ? AF_UNSPEC : one->ifa_addr->sa_family;
     if (family != AF_INET && family != AF_INET6) continue;
-    SocketAddress own{.six = {}};
-    std::memcpy(&own, one->ifa_addr, family == AF_INET ? sizeof own.four : sizeof own.six);
-    if (endpoint_of(own).address == address) {
-      found = {one->ifa_name, ::if_nametoindex(one->ifa_name)};
+    const auto address_in = [family](const sockaddr* name) {
+      SocketAddress own{.six = {}};
+      std::memcpy(&own, name, family == AF_INET ? sizeof own.four : sizeof own.six);
+      return endpoint_of(own).address;
+    };
+    if (address_in(one->ifa_addr) != address) continue;
+    const IpAddress mask = address_in(one->ifa_netmask);
+    int prefix_length = 0;
+    for (const std::uint8_t byte : std::span(mask.bytes).last(family == AF_INET ? 4 : 16)) {
+      prefix_length += std::popcount(byte);
     }
+    found = {one->ifa_name,
+             ::if_nametoindex(one->ifa_name),
+             {address, static_cast<std::uint8_t>(prefix_length)}};
   }
   ::freeifaddrs(all);
   return found;
@@ -160,6 +171,22 @@ absl::StatusOr<std::vector<Socket>> open_frame_sockets(const IpEndpoint& local, 
   }
   if (count > 1) steer_by_lane(sockets.front());
   return sockets;
+}
+
+absl::StatusOr<Socket> open_source_socket(const IpAddress& address, std::uint8_t dscp) {
+  auto socket = bind_socket({address, 0}, interface_of(address).index, 0);
+  if (!socket.ok()) return socket;
+  SocketAddress name{.six = {}};
+  socklen_t size = sizeof name;
+  sock_filter drop_all{BPF_RET | BPF_K, 0, 0, 0};
+  if (::getsockname(socket->descriptor.get(), &name.any, &size) != 0 ||
+      !set_option(*socket, SOL_SOCKET, SO_ATTACH_FILTER, sock_fprog{1, &drop_all})) {
+    return socket_error(socket->local);
+  }
+  socket->local = endpoint_of(name);
+  socket->reports_marks = socket->number_marks();
+  tune_for_frames(*socket, dscp);
+  return socket;
 }
 
 absl::StatusOr<Socket> open_discovery_socket(const IpAddress& address) {

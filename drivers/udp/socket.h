@@ -29,6 +29,7 @@ IpEndpoint endpoint_of(const SocketAddress& address);
 struct HostInterface {
   std::string name;
   unsigned index = 0;
+  IpNetwork network;
 };
 HostInterface interface_of(const IpAddress& address);
 
@@ -51,6 +52,8 @@ struct Socket {
 // `count` sockets on one endpoint. Socket n receives the frames of lane n. Errors name the fix.
 absl::StatusOr<std::vector<Socket>> open_frame_sockets(const IpEndpoint& local, std::uint16_t count,
                                                        std::uint8_t dscp);
+// Sends frames from a port that the kernel chooses, and receives nothing but errors.
+absl::StatusOr<Socket> open_source_socket(const IpAddress& address, std::uint8_t dscp);
 // Sends and receives the datagrams of discovery at `address`.
 absl::StatusOr<Socket> open_discovery_socket(const IpAddress& address);
 // Receives what is sent to the discovery group on the interface of `address`.

@@ -36,7 +36,7 @@ unit_programs = {
         'full_frames', 'lane', 'link_controls', 'link_credit', 'link_round_trip', 'link_silence',
         'link', 'message_queue',
         'parts', 'path_choice', 'path_size', 'queue_limit', 'released_frames', 'ring_shares',
-        'run_record', 'sealed_link', 'trace', 'window_size']],
+        'run_record', 'sealed_link', 'source_ports', 'trace', 'window_size']],
       'balance_table': ['core', ['balance_table']],
       'bindings': ['dataplane', ['bindings']],
     },

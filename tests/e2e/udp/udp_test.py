@@ -207,6 +207,92 @@ def test_a_link_returns_after_a_lost_carrier_icmp_errors_and_a_missing_route(sce
     pair.carries(sizes=["1024"])
 
 
+class SourcePorts:
+    """The router's view of the frames that it forwards from each node."""
+
+    def __init__(self, router):
+        self.router = router
+        router.run("nft add table ip net",
+                   "nft add set ip net seen '{ type ipv4_addr . inet_service; flags dynamic; }'",
+                   "nft add chain ip net faults '{ type filter hook forward priority 0; }'",
+                   "nft add chain ip net watch '{ type filter hook forward priority 1; }'",
+                   "nft add rule ip net watch udp dport 8801 udp length '>' 1000"
+                   " add @seen '{ ip saddr . udp sport }'")
+
+    def drop(self, match):
+        self.router.run("nft flush chain ip net faults",
+                        f"nft add rule ip net faults udp dport 8801 {match} drop")
+
+    def used(self, pair, lanes):
+        """Node 1's source port for each lane."""
+        ports = []
+        for lane in range(lanes):
+            pair.scene.environment["RINGROAD_LCORE"] = str(lane)
+            self.router.run("nft flush set ip net seen")
+            pair.carries("--rate", "2k", sizes=["1024"], senders=[1], duration="50ms")
+            ports.append({int(port) for port in re.findall(
+                re.escape(ROUTED[1]) + r" \. (\d+)", self.router.run("nft list set ip net seen"))})
+        return ports
+
+
+def test_lanes_have_their_own_source_ports_unless_a_firewall_allows_only_one(scene):
+    router, hosts = routed_hosts(scene)
+    network = SourcePorts(router)
+    pair = Pair(scene, ROUTED, hosts, dataplane={"io_lcores": 2})
+    harness.wait(lambda: pair.link(1)["lanes"] == 2, 20, "both lanes")
+
+    def are_separate():
+        first, second = network.used(pair, 2)
+        return first == {8801} and second - first
+    harness.wait(are_separate, 20, "a port for each lane")
+    network.drop("udp sport != 8801")
+    assert network.used(pair, 2) == [{8801}, {8801}]
+    assert pair.link(1)["sessions_total"] == 1
+    pair.end()
+
+    pair = Pair(scene, ROUTED, hosts, dataplane={"io_lcores": 2})
+    harness.wait(lambda: pair.link(1)["lanes"] == 2, 20, "both lanes behind the firewall")
+    assert network.used(pair, 2) == [{8801}, {8801}]
+
+
+def test_a_lane_leaves_a_broken_path_also_when_it_connects(scene):
+    router, hosts = routed_hosts(scene)
+    network = SourcePorts(router)
+    card = {1: {"kind": "af_packet", "interface": "wire", "gateway": "10.77.1.254"}}
+    for ports in ({}, card):
+        if ports:
+            hosts[1].run("ip address flush dev wire")
+            router.run("nft flush chain ip net faults")
+        pair = Pair(scene, ROUTED, hosts, ports=ports, **METRICS)
+        (first,), = network.used(pair, 1)
+        network.drop(f"udp sport {first}")
+        assert network.used(pair, 1)[0] - {first}
+        assert pair.link(1)["sessions_total"] == 1
+        harness.wait(lambda: pair.count(1, "dist_link_source_port_changes_total"), 20, "the metric")
+        pair.end()
+        pair = Pair(scene, ROUTED, hosts, ports=ports)
+        assert network.used(pair, 1)[0] - {first}
+        pair.end()
+
+
+def test_two_ports_in_one_subnet_are_refused_unless_each_has_its_own_route(scene):
+    host = Host(scene)
+    for n in (1, 2):
+        host.run(f"ip link add wire{n} type veth peer name far{n}", f"ip link set far{n} up",
+                 f"ip address add 10.77.0.{n}/24 dev wire{n}",
+                 f"ip address add fd77::{n}/64 dev wire{n}", f"ip link set wire{n} up")
+    for ip, first, second, subnet in (("ip", "10.77.0.1", "10.77.0.2", "10.77.0.0/24"),
+                                      ("ip -6", "fd77::1", "fd77::2", "fd77::/64")):
+        config = scene.config(1, (), local_node={"node_id": 1, "bind_address": first},
+                              ports=[UDP, {**UDP, "address": second}])
+        refused = scene.run(*programs.node(scene.build, programs.DATAPLANE, config),
+                            prefix=host.prefix)
+        assert refused.code == 1 and f"{second} is in one subnet with {first}" in refused.text(), \
+            refused.tail()
+        host.run(f"{ip} route add {subnet} dev wire2 table 2", f"{ip} rule add from {second} table 2")
+        scene.dataplane(config, host.prefix).end()
+
+
 def test_frames_shrink_to_the_mtu_that_a_router_reports(scene):
     router, hosts = routed_hosts(scene)
     for addresses, headers in ((ROUTED, 28), (ROUTED6, 48)):

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <set>
 #include <vector>
 
 #include "dataplane/base/prng.h"
@@ -53,9 +54,13 @@ TEST(LanePort, LeadsEachLaneToTheQueueOfItsNumber) {
     const IpAddress from = random_address(is_ipv4), to = random_address(is_ipv4);
     const auto to_port = static_cast<std::uint16_t>(prng.next());
     for (std::uint8_t lane = 0; lane < 16; ++lane) {
-      const std::uint16_t port = lane_port(lane, from, to, to_port);
-      EXPECT_GE(port, 0xc000);
-      EXPECT_EQ(hash_of(from, to, port, to_port) & 0x7ff, lane) << to_string(from);
+      std::set<std::uint16_t> ports;
+      for (std::uint8_t choice = 0; choice < kSourcePorts; ++choice) {
+        const std::uint16_t port = lane_port(lane, choice, from, to, to_port);
+        EXPECT_GE(port, 0xc000);
+        EXPECT_EQ(hash_of(from, to, port, to_port) & 0x7ff, lane) << to_string(from);
+        EXPECT_TRUE(ports.insert(port).second);
+      }
     }
   }
 }

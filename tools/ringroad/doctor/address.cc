@@ -9,15 +9,14 @@
 namespace ringroad::cli {
 namespace {
 
-// A leaf "|-- 127.0.0.0" is followed by its routes, such as "/8 host LOCAL". `scope` is the second
-// word of those that are wanted.
-std::vector<IpNetwork> networks4(const std::vector<std::string>& lines, std::string_view scope) {
+// A leaf "|-- 127.0.0.0" is followed by its routes, such as "/8 host LOCAL".
+std::vector<IpNetwork> local_networks4(const std::vector<std::string>& lines) {
   std::vector<IpNetwork> local;
   std::optional<IpAddress> leaf;
   for (const std::string& line : lines) {
     const auto words = split_words(line);
     if (words.size() == 2 && words[0] == "|--") leaf = parse_ip(words[1]);
-    if (!leaf || words.size() != 3 || words[1] != scope || words[2] == "BROADCAST") continue;
+    if (!leaf || words.size() != 3 || words[1] != "host" || words[2] == "BROADCAST") continue;
     const std::uint64_t length = parse_number(words[0].substr(1)).value_or(32);
     local.push_back({.address = *leaf, .prefix_length = static_cast<std::uint8_t>(length)});
   }
@@ -43,7 +42,7 @@ std::optional<std::vector<IpNetwork>> local_networks(const Machine& machine,
   const auto table = machine.read(like.is_ipv4() ? "/proc/net/fib_trie" : "/proc/net/if_inet6");
   if (!table) return std::nullopt;
   const std::vector<std::string> lines = split_lines(*table);
-  return like.is_ipv4() ? networks4(lines, "host") : local_networks6(lines);
+  return like.is_ipv4() ? local_networks4(lines) : local_networks6(lines);
 }
 
 // Those that other machines may reach, each once.
@@ -77,26 +76,6 @@ std::optional<bool> kernel_has(const Machine& machine, const IpAddress& address)
   const auto local = local_networks(machine, address);
   if (!local) return std::nullopt;
   return std::ranges::any_of(*local, [&](const IpNetwork& one) { return one.contains(address); });
-}
-
-bool say_shared_subnet(const Machine& machine, const IpAddress& first, const IpAddress& second,
-                       Findings& findings) {
-  // Whoever has set one of these has set up routing by source address, too.
-  for (const char* setting : {"arp_filter", "arp_ignore"}) {
-    if (machine.read_number(cat("/proc/sys/net/ipv4/conf/all/", setting)).value_or(0) != 0)
-      return false;
-  }
-  const auto table = split_lines(machine.read("/proc/net/fib_trie").value_or(""));
-  if (std::ranges::none_of(networks4(table, "link"), [&](const IpNetwork& subnet) {
-        return subnet.contains(first) && subnet.contains(second);
-      })) {
-    return false;
-  }
-  findings.warning(cat("udp: ", to_string(first), " and ", to_string(second),
-                       " are in one subnet, so the kernel sends both ports' packets through one "
-                       "interface, and the second port cannot take over"),
-                   "give the second port a subnet of its own");
-  return true;
 }
 
 bool say_missing_address(const Machine& machine, const IpAddress& address,

@@ -65,9 +65,6 @@ std::optional<bool> kernel_has(const Machine& machine, const IpAddress& address)
 // False unless the kernel lacks it. `pointer` is its key in the configuration.
 bool say_missing_address(const Machine& machine, const IpAddress& address,
                          const std::string& pointer, Findings& findings);
-// False unless the addresses of two udp ports are in one IPv4 subnet.
-bool say_shared_subnet(const Machine& machine, const IpAddress& first, const IpAddress& second,
-                       Findings& findings);
 // port.cc
 void check_port(const Machine& machine, Findings& findings);
 void check_mtu(const Machine& machine, Findings& findings);

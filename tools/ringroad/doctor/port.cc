@@ -109,10 +109,6 @@ void check_udp(const Machine& machine, const PortConfig& port, const std::string
                          is_missing(node.bind_address6, "/local_node/bind_address6")) {
     return;
   }
-  if (port.address && machine.config()->ports[0].kind == PortKind::kUdp &&
-      say_shared_subnet(machine, node.bind_address, *port.address, findings)) {
-    return;
-  }
   constexpr std::uint64_t kWanted = udp_port::kSocketBufferBytes;
   const std::uint64_t most = machine.read_number("/proc/sys/net/core/rmem_max").value_or(kWanted);
   if (most >= kWanted) return findings.ok("udp, a kernel socket");

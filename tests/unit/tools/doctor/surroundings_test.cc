@@ -340,22 +340,6 @@ TEST_F(Doctor, NamesAMissingDriverAndAnAddressThatTheKernelHasToo) {
   expect("port 0", kWarning, "the kernel has", "udp");
 }
 
-TEST_F(Doctor, WarnsOfTwoUdpPortsInOneSubnet) {
-  config().ports = {{.kind = PortKind::kUdp}, {.kind = PortKind::kUdp}};
-  std::string table;
-  for (const char* subnet : {"10.77.0.0", "10.77.1.0"})
-    table += std::string(" |-- ") + subnet + "\n /24 link UNICAST\n";
-  for (const char* own : {"10.77.0.1", "10.77.0.2", "10.77.1.1"})
-    table += std::string(" |-- ") + own + "\n /32 host LOCAL\n";
-  plant("/proc/net/fib_trie", table);
-  config().ports[1].address = parse_ip("10.77.1.1");
-  expect("port 1", kOk, "udp");
-  config().ports[1].address = parse_ip("10.77.0.2");
-  expect("port 1", kWarning, "10.77.0.1 and 10.77.0.2 are in one subnet", "a subnet of its own");
-  plant("/proc/sys/net/ipv4/conf/all/arp_filter", "1");
-  expect("port 1", kOk, "udp");
-}
-
 TEST_F(Doctor, NamesTheAddressOfAUdpPortThatTheHostLacks) {
   config().ports = {{.kind = PortKind::kUdp}};
   expect("port 0", kOk, "udp");
