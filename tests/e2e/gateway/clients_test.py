@@ -68,7 +68,7 @@ def test_a_changed_configuration_is_taken_up_and_streams_stay(scene: Scene) -> N
 
 def run_examples(scene: Scene, *wanted: str) -> None:
     """Those of the manual's page, beside its agent."""
-    page = pathlib.Path(TREE, "tools", "manual", "languages.md").read_text("utf-8")
+    page = pathlib.Path(TREE, "tools", "manual", "nats-clients.md").read_text("utf-8")
     for names in (("--gateway", "localhost"), ("--client", "anna")):
         made = scene.run(scene.program(programs.CLI), "cert", "create", *names,
                          scene.path("certificates"))

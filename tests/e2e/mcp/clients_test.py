@@ -54,7 +54,7 @@ def test_the_manuals_example_has_ten_lines_and_runs(scene: harness.Scene) -> Non
 def test_the_inspector_uses_the_manuals_settings_and_http(scene: harness.Scene) -> None:
     node = offer_npm_packages(scene)
     start_one_node(scene)
-    settings = json.loads(shown("json", "mcp.md", "Language models"))
+    settings = json.loads(shown("json", "mcp.md", "The MCP server"))
     settings["mcpServers"]["ringroad"]["env"] = {"RINGROAD_RUNTIME_DIR": scene.directory}
     pathlib.Path(scene.path("settings.json")).write_text(json.dumps(settings), encoding="utf-8")
     inspector = node, scene.path("node_modules/.bin/mcp-inspector"), "--cli"

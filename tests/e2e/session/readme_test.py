@@ -22,7 +22,7 @@ CONFIGURATION = "tools/manual/configuration.md"
 # By page, its sections with commands. They run in this order, and each leaves the cluster as the
 # next one needs it.
 ON_A_CLUSTER = {
-    "tools/manual/clusters.md": ["On this machine"],
+    "tools/manual/local-clusters.md": ["On this machine"],
     "tools/manual/operations.md": ["Look at consensus", "Take a node down for maintenance",
                                    "Back up and restore", "Back up the registry"],
     "tools/ringroad/README.md": ["First commands", "Topics, queues and agents"],
