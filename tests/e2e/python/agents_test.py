@@ -8,6 +8,7 @@ import datetime
 import hashlib
 import itertools
 import os
+import re
 import signal
 import sys
 import textwrap
@@ -45,6 +46,20 @@ def test_the_manuals_first_program_finds_the_only_node(scene: harness.Scene) -> 
     assert attach().count("attached") == 2, attach()
     scene.environment["RINGROAD_NODE"] = "2"
     assert attach().count("node-2.sock") == 2, attach()
+
+
+def test_the_manuals_programs_for_keys_print_what_their_comments_say(scene: harness.Scene) -> None:
+    use_client(scene)
+    scene.environment["RINGROAD_NODE"] = "1"
+    scene.fabric(2)
+    scene.dataplane(scene.config(1, [1], **scene.make_log(1, [1])))
+    with open(os.path.join(harness.TREE, "tools/manual/keys.md"), encoding="utf-8") as page:
+        listings = re.findall(r"^```python\n(.*?)^```$", page.read(), re.M | re.S)
+    assert listings
+    for text in listings:
+        program = scene.run(sys.executable, "-c", text)
+        promised = re.findall(r"print\(.*# (.*)", text)
+        assert promised and (program.code, program.out) == (0, promised), program.tail()
 
 
 def test_the_examples_use_the_main_verbs(scene: harness.Scene) -> None:
