@@ -28,7 +28,7 @@ def compile_examples(scene: harness.Scene, wanted: str = "") -> None:
         page = file.read()
     sources = re.findall(r"^```c\n/\* (\w+)\.c \*/\n(.*?)^```$", page, re.M | re.S)
     assert [name for name, _ in sources] == ["hello", "pipe", "length", "ticket", "jobs",
-                                             "journal", "spread", "sign", "services"]
+                                             "journal", "spread", "services", "sign"]
     command = re.search(r"^cc hello\.c .*$", page, re.M)
     assert command, "the page does not say how to compile"
     build = os.path.abspath(scene.build)
