@@ -48,18 +48,20 @@ def test_the_manuals_first_program_finds_the_only_node(scene: harness.Scene) -> 
     assert attach().count("node-2.sock") == 2, attach()
 
 
-def test_the_manuals_programs_for_keys_print_what_their_comments_say(scene: harness.Scene) -> None:
+def test_the_manuals_short_programs_print_what_their_comments_say(scene: harness.Scene) -> None:
     use_client(scene)
     scene.environment["RINGROAD_NODE"] = "1"
     scene.fabric(2)
     scene.dataplane(scene.config(1, [1], **scene.make_log(1, [1])))
-    with open(os.path.join(harness.TREE, "tools/manual/keys.md"), encoding="utf-8") as page:
-        listings = re.findall(r"^```python\n(.*?)^```$", page.read(), re.M | re.S)
-    assert listings
-    for text in listings:
-        program = scene.run(sys.executable, "-c", text)
-        promised = re.findall(r"print\(.*# (.*)", text)
-        assert promised and (program.code, program.out) == (0, promised), program.tail()
+    # The first programs of agents.md and jobs.md print in any order, and have their own tests.
+    for name, first in (("keys.md", 0), ("agents.md", 1), ("jobs.md", 1)):
+        with open(os.path.join(harness.TREE, "tools/manual", name), encoding="utf-8") as page:
+            listings = re.findall(r"^```python\n(.*?)^```$", page.read(), re.M | re.S)[first:]
+        assert listings, name
+        for text in listings:
+            program = scene.run(sys.executable, "-c", text)
+            promised = re.findall(r"print\(.*# (.*)", text)
+            assert promised and (program.code, program.out) == (0, promised), text + program.tail()
 
 
 def test_the_examples_use_the_main_verbs(scene: harness.Scene) -> None:
