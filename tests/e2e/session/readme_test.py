@@ -23,13 +23,14 @@ CONFIGURATION = "tools/manual/configuration.md"
 # next one needs it.
 ON_A_CLUSTER = {
     "tools/manual/local-clusters.md": ["On this machine"],
+    "tools/manual/production.md": ["Production checklist"],
     "tools/manual/operations.md": ["Look at consensus", "Take a node down for maintenance",
                                    "Back up and restore", "Back up the registry"],
     "tools/ringroad/README.md": ["First commands", "Topics, queues and agents"],
     "tools/distributed_network_demo/README.md": ["Run it"],
 }  # fmt: skip
 ON_THEIR_OWN = {
-    "README.md": ["Ringroad", "A first program"],
+    "README.md": ["Ringroad", "The command line"],
     CONFIGURATION: ["By hand"],
     "tools/manual/security.md": ["Encryption"],
     "tools/manual/install.md": ["Debian packages"],  # tests/e2e/package does what it says
@@ -80,7 +81,7 @@ class Shell:
         with shell:
             shell.finish()
         # The doctor exits with 5 when it finds a problem of this machine.
-        fine = (0, 5) if " doctor " in command else (0,)
+        fine = (0, 5) if "doctor" in command.split() else (0,)
         assert shell.code in fine, f"$ {command}\n{shell.text()}\nexit code {shell.code}"
         return shell.text()
 
@@ -114,20 +115,23 @@ def test_the_commands_of_each_section_are_known_to_this_test(_scene):
     assert [command.split()[0] for command in first] == list(ELSEWHERE)
 
 
-def run_first_program(shell):
+def run_programs(shell):
+    """Saves each program of the README under the name in its first line, and runs its commands."""
     with open(os.path.join(TREE, "README.md"), encoding="utf-8") as file:
-        listings = re.findall(r"^```(\w*)\n(.*?)^```$", file.read(), re.M | re.S)
-    shown = dict(reversed(listings))  # the first of each language
-    path = shell.scene.path("first.py")
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(shown["python"])
-    printed = shell.run(shown["sh"].replace("first.py", path))
-    assert sorted(printed.split()) == ["b'HELLO'", "b'ONE'", "b'TWO'"], printed
+        shown = re.findall(r"^```\w+\n((?://|#) (\S+)\n.*?)^```\n\n```sh\n(.*?)^```$", file.read(),
+                           re.M | re.S)
+    printed = {}
+    for source, name, commands in shown:
+        with open(os.path.join(shell.root, name), "w", encoding="utf-8") as file:
+            file.write(source)
+        printed[name] = sorted(shell.run(commands).splitlines())
+    assert printed == {"hello.cc": ["node 1 says hello"], "counter.cc": ["1", "2"],
+                       "first.py": ["b'HELLO'", "b'ONE'", "b'TWO'"]}, printed
 
 
 def paste_first_commands(shell):
     """As one script, without retries."""
-    commands = dict(blocks("README.md")[0])["A first program"]
+    commands = dict(blocks("README.md")[0])["The command line"]
     assert shell.run("\n".join(commands)).splitlines().count("hello") == 2
 
 
@@ -135,7 +139,7 @@ def test_a_cluster_is_deployed_asked_and_ended_as_it_is_shown(scene):
     shell = Shell(scene)
     try:
         shell.run("ringroad deploy --cluster-size 3")
-        run_first_program(shell)
+        run_programs(shell)
         paste_first_commands(shell)
         for _, commands in (block for page in ON_A_CLUSTER for block in blocks(page)[0]):
             for command in commands:
