@@ -1,54 +1,59 @@
-/* Ringroad's C API: messages between the programs of a cluster, through the dataplane that runs on
- * this machine.
+/* Ringroad's C API for messages between the programs of a cluster.
  *
- * A program attaches to the node's dataplane over a Unix socket and then shares memory with it.
- * Sending and receiving make no system call while both are awake. The dataplane owns the ports, the
- * links and the keys. This library owns only the attachment.
+ * A program attaches to the dataplane on its own machine over a Unix socket, and then shares memory
+ * with it. Sending and receiving make no system call while both sides are awake. The dataplane owns
+ * the ports, the links and the keys. This library owns only the attachment.
  *
- * Contexts. One attachment is one dist_net_context_t. The functions without a context parameter use
- * the process's default context, made by dist_net_init() and dist_net_start(); wherever a context
- * is a parameter, NULL stands for the default one. dist_net_open() makes further ones.
+ * Contexts. A dist_net_context_t is one attachment. dist_net_init() and dist_net_start() set up the
+ * process's default context, and dist_net_open() creates further ones. Functions without a context
+ * parameter use the default context. Passing NULL as a context also selects it.
  *
- * Threads. Sending (send_message, broadcast_message, send, send_within, claim, commit, abandon,
- * their bursts, poll_outcomes) and dist_net_release() may be called from any thread.
- * dist_net_receive(), dist_net_wait(), dist_net_arm() and dist_net_disarm() may be called by one
- * thread at a time, which may be another than those that send. Each direction of a local channel
- * belongs to one thread at a time. init, start, open, reconnect, stop, shutdown and close must not
- * run beside any other call on the same context. Errors are per thread, like errno.
+ * Units. Sizes are in bytes. A time's unit is in its name: _us for microseconds, _ms for
+ * milliseconds.
  *
- * Processes. An attachment stays with the process that made it. In a child after fork() its calls
- * return DIST_NET_DISCONNECTED and do nothing, whether the child closes it or just ends. Payloads
- * that were received before stay readable there until it is closed. The child may open contexts of
- * its own, or call dist_net_start() again. The library's descriptors never get the numbers of
- * closed standard streams: it opens /dev/null there, in a way that reading and writing still fail.
+ * Errors. Functions that return a count as int32_t return a negative dist_net_error_t on failure.
+ * dist_net_last_error() describes the failure. Like errno, it is kept for each thread.
  *
- * Outcomes. An accepted message has exactly one outcome: delivered, not sent, no receiver or
- * unknown. DIST_NET_WANT_OUTCOME asks for a report of it; dist_net_statistics_t counts all
- * outcomes. Accepted does not mean sent: if the link goes down first, the outcome is "not sent".
+ * Threads. Any thread may send, claim, commit, abandon, poll outcomes and release messages. Only
+ * one thread at a time may call dist_net_receive(), dist_net_wait(), dist_net_arm() and
+ * dist_net_disarm(), while other threads send. Each direction of a local channel belongs to one
+ * thread at a time. The functions that attach, reconnect or detach must not run concurrently with
+ * any other call on the same context.
  *
- * Backpressure. A call that finds no room does nothing and returns DIST_NET_WOULD_BLOCK at once.
- * dist_net_last_error() and dist_net_error_details() name the node, the priority and the full
- * queue. dist_net_wait() returns when there may be room again, and dist_net_send_within() waits for
- * it itself. A priority leaves a sixteenth of a node's quota for each more urgent one that the
- * context has used.
+ * Processes. An attachment belongs to the process that created it. In a child after fork(), calls
+ * on it do nothing and return DIST_NET_DISCONNECTED. The child may close it or just exit, without
+ * affecting the parent. Payloads that were received before the fork stay readable until the child
+ * closes it. The child may open its own contexts, or call dist_net_start() again. If a standard
+ * stream is closed, the library opens /dev/null in its place, so that none of its descriptors gets
+ * that number. Reading and writing that stream still fail.
  *
- * A message waits in its node until the receiving program has space for it. When enough of one type
- * and priority wait for a node, further ones are refused with DIST_NET_REASON_RECEIVER. Messages to
- * other programs go on. Messages from one context to one program at one priority arrive in order.
+ * Outcomes. A send that succeeds has only accepted the message. Each accepted message later has
+ * exactly one outcome: delivered, not sent, no receiver or unknown. For example, the outcome is
+ * "not sent" if the link goes down first. Set DIST_NET_WANT_OUTCOME to get a report of the outcome.
+ * dist_net_statistics_t counts the outcomes of all messages.
  *
- * Broadcasts. A broadcast is accepted for all connected nodes, or refused for all, so a sender that
- * tries again goes at the pace of the slowest. It leaves out only a node whose reader has stopped:
- * one that has no space, and has released no message for 250 ms. The count of accepted nodes and
- * dist_net_accepted_nodes() show that. If several nodes refuse, the error is DIST_NET_WOULD_BLOCK
- * if any of them would block.
+ * Backpressure. A call that finds no buffer space does nothing, and returns DIST_NET_WOULD_BLOCK at
+ * once. dist_net_last_error() and dist_net_error_details() name the node, the priority and the full
+ * queue. dist_net_wait() returns when there may be space again, and dist_net_send_within() waits
+ * for it by itself. Each priority leaves a sixteenth of the quota for a node free for each more
+ * urgent priority that the context has used.
  *
- * Releases. A program runs with the library that it was built with and with all later ones. That
- * library must be of its node's release. Otherwise attaching and reconnecting fail with
- * DIST_NET_VERSION, and dist_net_last_error() says what to restart or update.
- * dist_net_options_t can get more members. All other structs of dist_net.h and dist_registry.h are
- * fixed for ever: new figures get new functions. Enumerations can get more values, so a program
- * must expect values that it does not know.
- */
+ * A message waits in the sending node until the receiving program has space for it. Once too many
+ * messages of one type and priority wait for a node, further ones are refused with
+ * DIST_NET_REASON_RECEIVER. Messages to other programs are not affected. Messages from one context
+ * to one program arrive in order if they have the same priority.
+ *
+ * Broadcasts. A broadcast is accepted for all connected nodes or for none, so a sender that retries
+ * runs at the pace of the slowest receiver. It leaves out only a node whose receiver has stopped,
+ * which means that it has no space and has released no message for 250 ms. The count of accepted
+ * nodes and dist_net_accepted_nodes() show that. If several nodes refuse a broadcast, and any of
+ * them for lack of space, the error is DIST_NET_WOULD_BLOCK.
+ *
+ * Compatibility. A program runs with the library that it was built with, and with all later ones.
+ * The library must be of the same release as its node. Otherwise attaching and reconnecting fail
+ * with DIST_NET_VERSION, and dist_net_last_error() says what to restart or update.
+ * dist_net_options_t may gain members. All other structs in dist_net.h and dist_registry.h never
+ * change. Enumerations may gain values, so a program must expect unknown ones. */
 #ifndef RINGROAD_DIST_NET_H
 #define RINGROAD_DIST_NET_H
 
@@ -66,20 +71,21 @@ extern "C" {
 #define DIST_NET_API
 #endif
 
-/* 1 to 64; 0 is no node. */
+/* A node id, from 1 to 64. 0 means no node. */
 typedef uint32_t raft_node_id_t;
-/* As a destination of dist_net_send() and dist_net_commit(): every node but this one. */
+/* As the destination for dist_net_send() or dist_net_commit(): all nodes except this one. */
 #define DIST_NET_BROADCAST ((raft_node_id_t)0xffff)
-/* As a node id: the node that the configuration or the socket names, else the only one here. */
+/* As a node id: use the node that the configuration or the socket names, or else the only node on
+ * this machine. */
 #define DIST_NET_ANY_NODE ((raft_node_id_t)0)
 
-/* From 1 (most urgent) to 7. Priority 0 belongs to consensus and is refused. */
+/* Priorities range from 1, the most urgent, to 7. Priority 0 is reserved for consensus. */
 #define DIST_NET_PRIORITY_HIGH 1u
 #define DIST_NET_PRIORITY_NORMAL 4u
 #define DIST_NET_PRIORITY_LOW 7u
 
-/* Programs can use the message types from 0 to this one. Those from 0xfff00000 on belong to
- * services (service_discovery.h). dataplane/client/README.md lists those that tools use. */
+/* The highest message type that a program can use. The types from 0xfff00000 on belong to services
+ * (service_discovery.h). The manual's c.md lists the types that Ringroad's tools use. */
 #define DIST_NET_TYPE_MAX 0xfffffeffu
 
 typedef enum {
@@ -88,12 +94,12 @@ typedef enum {
   DIST_NET_INVALID_ARGUMENT = -2, /* a null pointer, an unknown flag, or a claim that
                                      dist_net_claim() did not return */
   DIST_NET_NOT_STARTED = -3,      /* dist_net_init() or dist_net_start() was not called */
-  DIST_NET_ALREADY_STARTED = -4,  /* the default context is attached already */
+  DIST_NET_ALREADY_STARTED = -4,  /* the default context is already attached */
   DIST_NET_DISCONNECTED = -5,     /* the dataplane, or the other end of a channel, is gone */
   DIST_NET_NO_SUCH_NODE = -6,     /* the node is neither configured nor discovered */
   DIST_NET_NOT_CONNECTED = -7,    /* the link to that node is down */
-  DIST_NET_TOO_LARGE = -8,        /* over the configured maximum */
-  DIST_NET_BAD_PRIORITY = -9,     /* not 1 to 7 */
+  DIST_NET_TOO_LARGE = -8,        /* the data exceeds the maximum size */
+  DIST_NET_BAD_PRIORITY = -9,     /* the priority is not between 1 and 7 */
   DIST_NET_TYPE_TAKEN = -10,      /* another program is bound to that type */
   DIST_NET_LIMIT_REACHED = -11,   /* too many programs, bindings or channels */
   DIST_NET_NO_MEMORY = -12,
@@ -104,8 +110,8 @@ typedef enum {
   DIST_NET_NO_CONSENSUS = -17,    /* this node takes no part in consensus */
   DIST_NET_NO_SUCH_PROGRAM = -18, /* no program of that name accepts local channels */
   DIST_NET_NAME_TAKEN = -19,      /* another program on this node has that name */
-  DIST_NET_DENIED = -20,          /* control's socket or /rights refuses this user */
-  DIST_NET_BAD_SIGNATURE = -21,   /* not made by a node of this cluster for that data */
+  DIST_NET_DENIED = -20,          /* /rights or the control socket denies access */
+  DIST_NET_BAD_SIGNATURE = -21,   /* no node of this cluster signed that data */
   DIST_NET_NO_SUCH_SERVICE = -22, /* no replicated service has that name, or it was removed */
   DIST_NET_REPLACED = -23,        /* a later client of the service has taken this one's name */
   DIST_NET_DIVERGED = -24,        /* a majority of the service's replicas contradicts this one */
@@ -120,33 +126,33 @@ typedef enum {
   DIST_NET_REASON_RING = 1,           /* the dataplane has not taken earlier messages yet */
   DIST_NET_REASON_ARENA = 2,          /* this program's memory for messages is full */
   DIST_NET_REASON_UNRESOLVED = 3,     /* too many messages await their outcome */
-  DIST_NET_REASON_QUOTA_MESSAGES = 4, /* this program's message quota for that node is used */
-  DIST_NET_REASON_QUOTA_BYTES = 5,    /* this program's byte quota for that node is used */
-  DIST_NET_REASON_OUTCOMES = 6,       /* outcomes were asked for and are not collected */
+  DIST_NET_REASON_QUOTA_MESSAGES = 4, /* the program's message quota for that node is full */
+  DIST_NET_REASON_QUOTA_BYTES = 5,    /* the program's byte quota for that node is full */
+  DIST_NET_REASON_OUTCOMES = 6,       /* requested outcomes have not been collected */
   DIST_NET_REASON_QUEUE = 7,          /* the queue to that node is full at that priority */
   DIST_NET_REASON_MESSAGE_CREDIT = 8, /* the link to that node has no window for more messages */
-  DIST_NET_REASON_BYTE_CREDIT = 9,    /* likewise, for more bytes */
-  DIST_NET_REASON_FLIGHT = 10,        /* too much data is sent and not acknowledged */
+  DIST_NET_REASON_BYTE_CREDIT = 9,    /* the link to that node has no window for more bytes */
+  DIST_NET_REASON_FLIGHT = 10,        /* too much sent data is unacknowledged */
   DIST_NET_REASON_LOCAL = 11,         /* the other end of a local channel is not releasing */
   DIST_NET_REASON_DELAY = 12,         /* enough is in flight to that node; more would only wait
                                          in a queue */
-  DIST_NET_REASON_RECEIVER = 13       /* the program bound to that type has no space; `used` is the
-                                         type. Others on that node get their messages */
+  DIST_NET_REASON_RECEIVER = 13 /* the receiving program has no space; `used` is its type. Other
+                                   programs on that node are not affected */
 } dist_net_reason_t;
 
 typedef struct {
   dist_net_error_t error;
   dist_net_reason_t reason;
-  raft_node_id_t node; /* 0: of no one node */
+  raft_node_id_t node; /* 0 if the error concerns no particular node */
   uint32_t priority;
-  uint64_t used, limit; /* of what is full, where that is known; otherwise 0 */
+  uint64_t used, limit; /* of the full resource; 0 if unknown */
 } dist_net_error_details_t;
 
 typedef enum {
-  DIST_NET_DELIVERED = 1,   /* in the ring of the program bound to its type */
+  DIST_NET_DELIVERED = 1,   /* it is in the ring buffer of the receiving program */
   DIST_NET_NOT_SENT = 2,    /* it was not delivered, and never will be */
   DIST_NET_NO_RECEIVER = 3, /* it arrived, but no program there is bound to its type */
-  DIST_NET_UNKNOWN = 4      /* the link died with it in flight: delivered once, or not at all */
+  DIST_NET_UNKNOWN = 4      /* the link failed meanwhile; it arrived once or not at all */
 } dist_net_outcome_t;
 
 typedef struct dist_net_context dist_net_context_t;
@@ -154,107 +160,113 @@ typedef struct dist_net_local dist_net_local_t;
 
 /* ---- Attaching ------------------------------------------------------------------------------ */
 
-/* Prepares the default context. Attaches nothing yet.
- *   local_node_id        this node, or DIST_NET_ANY_NODE; checked against the configuration here
- *                        and against the dataplane in dist_net_start().
- *   cluster_config_file  the node's configuration (JSON), of which /host/socket and
- *                        /local_node/node_id are read; NULL: the default socket of local_node_id.
- *   cert_file, key_file  may be NULL, and are not read: the dataplane owns the keys. */
+/* Prepares the default context, but does not attach it yet.
+ *   local_node_id        The node's id, or DIST_NET_ANY_NODE. This call checks it against the
+ *                        configuration, and dist_net_start() against the dataplane.
+ *   cluster_config_file  The node's JSON configuration, from which /host/socket and
+ *                        /local_node/node_id are read. NULL selects the node's default socket.
+ *   cert_file, key_file  Ignored, because the dataplane owns the keys. They may be NULL. */
 DIST_NET_API dist_net_error_t dist_net_init(raft_node_id_t local_node_id,
                                             const char* cluster_config_file, const char* cert_file,
                                             const char* key_file);
 
-/* Attaches the default context. The dataplane owns the ports: bind_address ("10.0.0.1") and
- * bind_port are compared with its own (DIST_NET_CONFIGURATION when they differ); NULL, "0.0.0.0"
- * and 0 match any. If the node has only an IPv6 address, bind_address is not compared. After
- * DIST_NET_DISCONNECTED, starts anew (without earlier bindings). */
+/* Attaches the default context. `bind_address`, such as "10.0.0.1", and `bind_port` are only
+ * compared with the dataplane's own, and a difference is DIST_NET_CONFIGURATION. NULL, "0.0.0.0"
+ * and 0 match anything. The address is not compared if the node has only an IPv6 address. After
+ * DIST_NET_DISCONNECTED, this call attaches again, but does not restore the bindings. */
 DIST_NET_API dist_net_error_t dist_net_start(const char* bind_address, uint16_t bind_port);
 
-/* Detaches the default context, and first waits as dist_net_close() does; dist_net_start() may
- * follow. Reports no further outcomes. Payloads of received messages are no longer valid. */
+/* Waits for messages in flight as dist_net_close() does, and detaches the default context. No
+ * further outcomes are reported, and the payloads of received messages become invalid. You may call
+ * dist_net_start() again afterwards. */
 DIST_NET_API dist_net_error_t dist_net_stop(void);
-/* Detaches likewise, and forgets the arguments of dist_net_init(). */
+/* Like dist_net_stop(), but also forgets the arguments of dist_net_init(). */
 DIST_NET_API void dist_net_shutdown(void);
 
 #define DIST_NET_ACCEPT_LOCAL 1u /* other programs on this node may open channels to this one */
-#define DIST_NET_BY_REFERENCE 2u /* and share memory with it, if of the same user or group */
-/* An operator's tool that asks something and ends. It finds a place where programs have taken all
- * of theirs, and may lose it when many other tools come. */
+#define DIST_NET_BY_REFERENCE 2u /* allows passing their payloads by reference */
+/* Marks a short-lived operator's tool. It can attach even if programs have taken all their slots,
+ * but may lose its slot if many other tools attach. */
 #define DIST_NET_TOOL 4u
-/* Asks for io lcore n, 0 to 15, as the context's home: the lcore that sends its messages. Without
- * this, the variable RINGROAD_LCORE may name one; else the node chooses the least used. Attaching
- * fails with DIST_NET_CONFIGURATION if the node has no such lcore. */
+/* Selects io lcore n, from 0 to 15, to send this context's messages. Without this flag, the
+ * environment variable RINGROAD_LCORE can select one. Otherwise the node chooses the least used.
+ * Attaching fails with DIST_NET_CONFIGURATION if the node has no such lcore. */
 #define DIST_NET_ON_LCORE(n) (((uint32_t)(n) + 1u) << 8)
 
 typedef struct {
   const char* config_file; /* as for dist_net_init(), or NULL */
-  const char* socket;      /* the node's socket; NULL: as the configuration or the default says */
-  const char* name;        /* up to 31 bytes, unique on the node; NULL: the process's */
-  raft_node_id_t node_id;  /* or DIST_NET_ANY_NODE; a node named to dist_net_init() goes first */
+  const char* socket;      /* NULL: the configuration's socket, or the default */
+  const char* name;        /* up to 31 bytes, unique on the node; NULL: the process name */
+  raft_node_id_t node_id;  /* DIST_NET_ANY_NODE prefers the node of dist_net_init() */
   uint32_t flags;          /* DIST_NET_ACCEPT_LOCAL, _BY_REFERENCE, _TOOL, _ON_LCORE(), _SIZED */
 } dist_net_options_t;
 
-/* Later releases add members behind `flags`. The library reads them only if `flags` has this value,
- * which holds the size of the program's struct. 0 and NULL are the defaults. A library that does
- * not know a member refuses any other value with DIST_NET_INVALID_ARGUMENT. */
+/* Later releases may add members after `flags`. The library reads them only if `flags` includes
+ * this value, which encodes the size of the program's struct. 0 and NULL select their defaults. A
+ * library that does not know a member rejects any other value with DIST_NET_INVALID_ARGUMENT. */
 #define DIST_NET_SIZED ((uint32_t)sizeof(dist_net_options_t) << 16)
 
-/* Attaches another context. */
+/* Attaches a new context. The caller owns `*context`, and frees it with dist_net_close(). */
 DIST_NET_API dist_net_error_t dist_net_open(const dist_net_options_t* options,
                                             dist_net_context_t** context);
 /* Detaches and frees the context. If accepted messages have no outcome yet, it stops receiving and
- * BLOCKS until they have one: at most 5 s, and at most 1 s without any outcome. The rest may be
- * lost without a report, as when a program exits without closing. To be sure of delivery, ask for
- * outcomes and collect them first. */
+ * BLOCKS until they have one. It waits for at most 5 s, and gives up after 1 s without any outcome.
+ * The remaining messages may be lost without a report, as when a program exits without closing. To
+ * be sure of delivery, request outcomes and collect them first. */
 DIST_NET_API void dist_net_close(dist_net_context_t* context);
 
-/* After DIST_NET_DISCONNECTED: attaches again and restores the bindings. The outcome of messages
- * without one becomes DIST_NET_UNKNOWN; or DIST_NET_NOT_SENT if the dataplane stopped in order, and
- * had not taken them. dist_net_poll_outcomes() reports these and all other uncollected outcomes
- * before or after this call, even if it fails. The statistics go on, except for the dataplane's own
- * counts. Received payloads, claims and local channels are no longer valid. */
+/* Attaches again after DIST_NET_DISCONNECTED, and restores the bindings. Received payloads, claims
+ * and local channels become invalid. The statistics continue, except for the dataplane's own
+ * counters.
+ *
+ * Messages that had no outcome get DIST_NET_UNKNOWN. They get DIST_NET_NOT_SENT instead if the
+ * dataplane stopped cleanly before it had taken them. dist_net_poll_outcomes() reports all
+ * uncollected outcomes before or after this call, even if the call fails. */
 DIST_NET_API dist_net_error_t dist_net_reconnect(dist_net_context_t* context);
 
 typedef struct {
   raft_node_id_t node_id;
   uint32_t application_id;
-  char bind_address[16]; /* of IPv4; "0.0.0.0" if the node has only an IPv6 address */
+  char bind_address[16]; /* IPv4; "0.0.0.0" if the node has only an IPv6 address */
   uint16_t bind_port;
   uint32_t message_bytes_max;
   uint32_t peer_count;
   raft_node_id_t peers[64];
-  bool connected[64]; /* to peers[i], as far as is known now */
+  bool connected[64]; /* whether the link to peers[i] is up, as last known */
 } dist_net_node_info_t;
+/* Describes the node that the context is attached to, and its peers. */
 DIST_NET_API dist_net_error_t dist_net_get_node_info(dist_net_context_t* context,
                                                      dist_net_node_info_t* info);
-/* The set of kernels that copies and checksums the node's messages, such as "portable" or "avx512".
- */
+/* Writes the name of the routines that copy and checksum the node's messages, such as "avx512". */
 DIST_NET_API dist_net_error_t dist_net_get_kernels(dist_net_context_t* context, char name[16]);
+/* Returns whether the link to that node is up, as last known. */
 DIST_NET_API bool dist_net_is_connected(dist_net_context_t* context, raft_node_id_t node);
 
 /* ---- Sending -------------------------------------------------------------------------------- */
 
-/* Sends a copy of the payload to one node (this one included). */
+/* Sends a copy of the payload to one node, which may be this one. Never blocks. */
 DIST_NET_API dist_net_error_t dist_net_send_message(raft_node_id_t dest_node_id,
                                                     uint32_t message_type, const void* payload,
                                                     size_t payload_size, uint32_t priority);
 
-/* Sends a copy to every other node. Returns the number of nodes that it was accepted for. The
- * others are not connected, or their reader has stopped; dist_net_last_error() names one.
- * 0 with DIST_NET_WOULD_BLOCK: no node got it; try again (see "Broadcasts" above). */
+/* Sends a copy to every other node, and returns the number of nodes that it was accepted for. A
+ * node is left out if it is not connected or its receiver has stopped, and dist_net_last_error()
+ * names one such node. If the result is 0 and the error is DIST_NET_WOULD_BLOCK, no node got the
+ * message, so try again. See "Broadcasts" above. */
 DIST_NET_API uint32_t dist_net_broadcast_message(uint32_t message_type, const void* payload,
                                                  size_t payload_size, uint32_t priority);
 
-/* Appends the data to the cluster's ordered log (dist_registry.h reads it, and says how much it
- * keeps). BLOCKS until a majority of the nodes has it on disk; threads that call it at the same
- * time share that wait. After these errors the data may be in the log, or get there later:
- *   DIST_NET_TIMEOUT        `timeout_ms` is over
+/* Appends the data to the cluster's ordered log. dist_registry.h reads that log, and says how much
+ * of it is retained. BLOCKS until a majority of the voters have the data on disk. Any thread may
+ * call it, and concurrent calls share a batch.
+ *
+ * After these errors, the data may be in the log, or may get there later:
+ *   DIST_NET_TIMEOUT        `timeout_ms` has elapsed
  *   DIST_NET_DISCONNECTED   the dataplane is gone
- *   DIST_NET_NO_CONSENSUS   the node is no member and has found none, or its consensus stopped
- * After all others it is not, and never will be:
- *   DIST_NET_NOT_CONNECTED  the node reaches no leader or no majority
- *   DIST_NET_WOULD_BLOCK    too many requests are waiting
- * Any thread may call it; calls wait for each other. */
+ *   DIST_NET_NO_CONSENSUS   the node is not a member and has found none, or its consensus stopped
+ * After all other errors, such as these, the data is not in the log and never will be:
+ *   DIST_NET_NOT_CONNECTED  the node cannot reach a leader or a majority
+ *   DIST_NET_WOULD_BLOCK    too many requests are waiting */
 DIST_NET_API dist_net_error_t dist_net_propose(const void* data, size_t data_size,
                                                uint32_t timeout_ms);
 
@@ -265,28 +277,31 @@ typedef struct {
   uint32_t type;
   uint32_t priority;
   uint32_t flags;
-  uint64_t token; /* comes back with the outcome */
+  uint64_t token; /* any value; it is returned with the outcome */
   const void* payload;
   size_t size;
-  uint32_t accepted; /* out: number of nodes */
+  uint32_t accepted; /* output: the number of nodes that it was accepted for */
 } dist_net_outgoing_t;
 
-/* Sends copies of up to `count` messages, in order, and wakes the dataplane once. Returns the
- * number of accepted messages. If it is less than `count`, dist_net_last_error() has the reason for
- * the next one. A broadcast counts as accepted even if it leaves out some nodes. */
+/* Sends copies of up to `count` messages in order, and wakes the dataplane once. Never blocks.
+ * Returns the number of accepted messages. If that is less than `count`, dist_net_last_error() says
+ * why the next one was refused. A broadcast counts as accepted even if it leaves out some nodes. */
 DIST_NET_API uint32_t dist_net_send(dist_net_context_t* context, dist_net_outgoing_t* messages,
                                     uint32_t count);
 
-/* As dist_net_send(). While there is no room, or the link is down, it waits, at most `timeout_us`;
- * a negative one waits for ever. Any number of threads may do so, also while another one waits. */
+/* Like dist_net_send(), but waits up to `timeout_us` while there is no space or the link is down. A
+ * negative timeout waits forever. Any number of threads may call it, even while another thread is
+ * in dist_net_wait(). */
 DIST_NET_API uint32_t dist_net_send_within(dist_net_context_t* context,
                                            dist_net_outgoing_t* messages, uint32_t count,
                                            int64_t timeout_us);
 
-/* The nodes that this thread's last broadcast was accepted for. Bit n - 1 stands for node n. */
+/* Returns the nodes that this thread's last broadcast was accepted for. Bit n - 1 stands for node
+ * n. */
 DIST_NET_API uint64_t dist_net_accepted_nodes(void);
 
-/* Zero-copy sending: claim memory, fill it, commit it (or abandon it). */
+/* To send without a copy, claim a buffer, fill it, and then commit or abandon it. The program owns
+ * the buffer until then. */
 typedef struct {
   void* data;
   size_t size;
@@ -294,19 +309,22 @@ typedef struct {
 } dist_net_claim_t;
 DIST_NET_API dist_net_error_t dist_net_claim(dist_net_context_t* context, size_t size,
                                              dist_net_claim_t* claim);
-/* `message->payload` is ignored; `message->size` is at most the claim's. On success the memory is
- * the dataplane's and `claim` is cleared; on failure it stays claimed. */
+/* Sends a claimed buffer. `message->payload` is ignored, and `message->size` must not exceed the
+ * claim's size. On success, the buffer passes to the dataplane and `claim` is cleared. On failure,
+ * the program still owns it. */
 DIST_NET_API dist_net_error_t dist_net_commit(dist_net_context_t* context, dist_net_claim_t* claim,
                                               dist_net_outgoing_t* message);
+/* Frees a claimed buffer without sending it. */
 DIST_NET_API void dist_net_abandon(dist_net_context_t* context, dist_net_claim_t* claim);
-/* Claims up to `count` pieces of `size` bytes. Returns their number, or an error if there is no
- * room for one. Commit or abandon each, in any order. */
+/* Claims up to `count` buffers of `size` bytes. Returns their number, or an error if there is no
+ * space for even one. Commit or abandon each of them, in any order. */
 DIST_NET_API int32_t dist_net_claim_burst(dist_net_context_t* context, size_t size,
                                           dist_net_claim_t* claims, uint32_t count);
-/* Commits the claims in order, and wakes the dataplane once. All get the node, type, priority and
- * flags of `common`. Message i has the token `common->token + i`, and the size claims[i].size,
- * which the program may reduce before. Returns the number of committed claims, and clears them.
- * The others stay claimed, and dist_net_last_error() has the reason for the next one. */
+/* Commits the claims in order, and wakes the dataplane once. All messages get the node, type,
+ * priority and flags of `common`. Message i gets the token `common->token + i` and the size
+ * claims[i].size, which the program may reduce first. Returns the number of committed claims, and
+ * clears those. The others stay claimed, and dist_net_last_error() says why the next one was
+ * refused. */
 DIST_NET_API uint32_t dist_net_commit_burst(dist_net_context_t* context, dist_net_claim_t* claims,
                                             uint32_t count, const dist_net_outgoing_t* common);
 
@@ -314,85 +332,96 @@ typedef struct {
   uint64_t token;
   raft_node_id_t node;
   dist_net_outcome_t outcome;
-  dist_net_error_t error; /* reason for not sending, if this node knows one; otherwise success */
+  dist_net_error_t error; /* why it was not sent, if known; otherwise DIST_NET_SUCCESS */
 } dist_net_outcome_report_t;
-/* Writes up to `count` outcomes to `reports`. Returns their number, or an error. */
+/* Writes up to `count` outcomes to `reports`, and returns their number or an error. Never
+ * blocks. */
 DIST_NET_API int32_t dist_net_poll_outcomes(dist_net_context_t* context,
                                             dist_net_outcome_report_t* reports, uint32_t count);
 
 /* ---- Receiving ------------------------------------------------------------------------------ */
 
 typedef enum {
-  DIST_NET_BIND_EXCLUSIVE = 0, /* this program alone */
+  DIST_NET_BIND_EXCLUSIVE = 0, /* only this program receives the type */
   DIST_NET_BIND_SHARED = 1,    /* each program bound this way gets every message of the type */
-  DIST_NET_BIND_CATCH_ALL = 2, /* all types nobody is bound to; `message_type` is ignored */
-  DIST_NET_BIND_LIVE = 3       /* as SHARED, but a program that has stopped reading, or has held up
-                                  the others for 50 ms, misses messages until it has caught up */
+  DIST_NET_BIND_CATCH_ALL = 2, /* all unbound types; `message_type` is ignored */
+  DIST_NET_BIND_LIVE = 3 /* like SHARED, but a program that has stopped reading, or has held up the
+                            others for 50 ms, misses messages until it has caught up */
 } dist_net_bind_mode_t;
-/* Types above DIST_NET_TYPE_MAX are DIST_NET_INVALID_ARGUMENT.
- * Messages of a type nobody is bound to end as DIST_NET_NO_RECEIVER. A program may be bound to its
- * share of the node's 4,096 types: 4,096 / limits.applications_max, which is at least 16 (and 64
- * unless configured); DIST_NET_LIMIT_REACHED beyond. The catch-all does not count. The text of
- * DIST_NET_TYPE_TAKEN names the program that has the type.
- * A sender whose messages are waiting for a program of this node may need a round trip to include
- * the new receiver. */
+/* Makes this context receive the messages of a type. A message whose type no program has bound gets
+ * the outcome DIST_NET_NO_RECEIVER. A sender that already has messages waiting for a program on
+ * this node may need a round trip to learn of the new receiver.
+ *   DIST_NET_INVALID_ARGUMENT  The type is above DIST_NET_TYPE_MAX.
+ *   DIST_NET_TYPE_TAKEN        Another program has bound it. The error's text names that program.
+ *   DIST_NET_LIMIT_REACHED     A program can bind 4,096 / limits.applications_max types. That is
+ *                              64 by default, and at least 16. The catch-all does not count. */
 DIST_NET_API dist_net_error_t dist_net_bind(dist_net_context_t* context, uint32_t message_type,
                                             dist_net_bind_mode_t mode);
 DIST_NET_API dist_net_error_t dist_net_unbind(dist_net_context_t* context, uint32_t message_type,
                                               dist_net_bind_mode_t mode);
 
 typedef struct {
-  const void* payload; /* valid until released */
+  const void* payload; /* owned by the library; valid until released */
   size_t size;
   raft_node_id_t from;
   uint32_t type;
   uint32_t priority;
   uint32_t handle;
 } dist_net_message_t;
-/* Writes up to `count` messages to `messages`. Returns their number, or an error; never blocks.
- * Each must be released. Senders get no more credit while the program holds 2,048, or while they
- * fill /limits/application_arena_bytes. Each takes at least 64 bytes of it, even if empty. */
+/* Writes up to `count` messages to `messages`, and returns their number or an error. Never blocks.
+ * Pass each message to dist_net_release() when you are done with it. Senders have to wait while the
+ * program holds 2,048 messages, or while its messages fill /limits/application_arena_bytes. Each
+ * message takes at least 64 bytes there, even an empty one. */
 DIST_NET_API int32_t dist_net_receive(dist_net_context_t* context, dist_net_message_t* messages,
                                       uint32_t count);
+/* Returns the messages' memory to the dataplane. Their payloads become invalid. */
 DIST_NET_API void dist_net_release(dist_net_context_t* context, const dist_net_message_t* messages,
                                    uint32_t count);
-/* Writes to `missed` how many messages of LIVE types have skipped this context so far. The count
- * has risen before a later message of their sender is received. Makes no system call. */
+/* Writes to `missed` how many messages of DIST_NET_BIND_LIVE types this context has missed so far.
+ * The count rises before a later message from the same sender is received. Makes no system call. */
 DIST_NET_API dist_net_error_t dist_net_get_missed(dist_net_context_t* context, uint64_t* missed);
 
-/* Waits for an event: a message, also on a local channel; an outcome; room; a link that comes or
- * goes; a channel to accept. An event since the last wait or disarm returned ends the wait at once.
- * Spins briefly, then sleeps. A negative timeout waits for ever. DIST_NET_TIMEOUT: no event.
- * Success does not promise an event: a signal's handler also ends the sleep, so that the program
- * can look at a flag. */
+/* Waits for an event: a message, also on a local channel, an outcome, free space, a link that goes
+ * up or down, or a channel to accept. Returns at once if there has been an event since the last
+ * wait or disarm returned. Otherwise it spins briefly, and then sleeps. A negative timeout waits
+ * forever.
+ *
+ * Returns DIST_NET_TIMEOUT if there was no event. Success does not guarantee one, because a signal
+ * handler also ends the sleep, so that the program can check a flag. */
 DIST_NET_API dist_net_error_t dist_net_wait(dist_net_context_t* context, int64_t timeout_us);
-/* How long each dist_net_wait() spins before it sleeps. Unless set, it spins for 50 us, and only
- * while most recent waits were short. Where this process may use no more than two CPUs, that
- * time is 200 us, and it yields them all the while. */
+/* Sets how long dist_net_wait() spins before it sleeps. By default it spins for 50 us, and only
+ * while most recent waits were short. If the process may use at most two CPUs, the default is 200
+ * us, and it yields the CPU while it spins. */
 DIST_NET_API void dist_net_set_spin(dist_net_context_t* context, uint32_t spin_us);
 
-/* For the program's own event loop: a descriptor to poll for reading (never read it), or -1.
- * Call dist_net_arm() before sleeping. True: sleep, the descriptor will wake you. False: there is
- * an event already. Call dist_net_disarm() afterwards in either case. The descriptor stays valid
- * across dist_net_reconnect(). */
+/* Returns a descriptor for the program's own event loop, or -1. Poll it for reading, but never read
+ * or close it. It stays valid across dist_net_reconnect().
+ *
+ * Call dist_net_arm() before you sleep. If that returns true, you may sleep, and the descriptor
+ * will wake you. If it returns false, there already is an event. In both cases, call
+ * dist_net_disarm() afterwards. */
 DIST_NET_API int dist_net_event_fd(dist_net_context_t* context);
 DIST_NET_API bool dist_net_arm(dist_net_context_t* context);
 DIST_NET_API void dist_net_disarm(dist_net_context_t* context);
 
 /* ---- Local channels ------------------------------------------------------------------------- */
 
-/* Two programs of one node, directly: the dataplane introduces them and takes no further part.
- * By reference (both asked for DIST_NET_BY_REFERENCE and run as the same user or group), received
- * payloads lie in memory the sender can still change: copy before trusting. Otherwise the library
- * copies first. Either end closing, or dying, disconnects the other. */
+/* Opens a direct channel to the program with that name on the same node. The dataplane introduces
+ * the two programs, and takes no further part. When either end closes or dies, the other is
+ * disconnected. The caller frees `*channel` with dist_net_local_close().
+ *
+ * If both programs set DIST_NET_BY_REFERENCE and run as the same user or group, payloads are passed
+ * by reference. The sender can then still modify a received payload, so copy it before you validate
+ * it. Otherwise the library makes that copy. */
 DIST_NET_API dist_net_error_t dist_net_local_open(dist_net_context_t* context, const char* name,
                                                   dist_net_local_t** channel);
-/* A channel another program opened to this one; DIST_NET_WOULD_BLOCK when there is none. */
+/* Accepts a channel that another program has opened. Returns DIST_NET_WOULD_BLOCK if there is
+ * none. */
 DIST_NET_API dist_net_error_t dist_net_local_accept(dist_net_context_t* context,
                                                     dist_net_local_t** channel);
-/* Must come before its context is closed. */
+/* Closes and frees a channel. Call it before you close the channel's context. */
 DIST_NET_API void dist_net_local_close(dist_net_local_t* channel);
-/* The other program's name, and whether payloads are by reference. */
+/* These return the other program's name, and whether payloads are passed by reference. */
 DIST_NET_API const char* dist_net_local_name(const dist_net_local_t* channel);
 DIST_NET_API bool dist_net_local_is_by_reference(const dist_net_local_t* channel);
 
@@ -403,83 +432,86 @@ DIST_NET_API dist_net_error_t dist_net_local_commit(dist_net_local_t* channel,
                                                     dist_net_claim_t* claim, uint32_t type,
                                                     size_t size, uint32_t flags);
 DIST_NET_API void dist_net_local_abandon(dist_net_local_t* channel, dist_net_claim_t* claim);
-/* Claims up to `count` pieces of `size` bytes, for many small messages. Returns the number of
- * pieces, or an error if there is no room for one. Commit or abandon each, in any order and number.
- */
+/* Claims up to `count` buffers of `size` bytes, for many small messages. Returns their number, or
+ * an error if there is no space for even one. Commit or abandon each of them, in any order and in
+ * any groups. */
 DIST_NET_API int32_t dist_net_local_claim_burst(dist_net_local_t* channel, size_t size,
                                                 dist_net_claim_t* claims, uint32_t count);
-/* Commits claims[i] with types[i], in this order. The message's size is claims[i].size, which the
- * program may reduce before. The receiver gets all messages at once. Returns the number of
- * committed claims, and clears them. The others stay claimed, and dist_net_last_error() has the
- * reason: an invalid claim, or, with more claimed than one burst, DIST_NET_WOULD_BLOCK. */
+/* Commits each claims[i] with the type types[i], in order. A message's size is claims[i].size,
+ * which the program may reduce first. The receiver gets all the messages at once. Returns the
+ * number of committed claims, and clears those. The others stay claimed, and dist_net_last_error()
+ * has the reason. That is an invalid claim, or DIST_NET_WOULD_BLOCK if more than one burst is
+ * claimed. */
 DIST_NET_API uint32_t dist_net_local_commit_burst(dist_net_local_t* channel,
                                                   dist_net_claim_t* claims, const uint32_t* types,
                                                   uint32_t count, uint32_t flags);
-/* claim, copy, commit */
+/* Claims a buffer, copies the payload into it, and commits it. */
 DIST_NET_API dist_net_error_t dist_net_local_send(dist_net_local_t* channel, uint32_t type,
                                                   const void* payload, size_t size, uint32_t flags);
 DIST_NET_API int32_t dist_net_local_receive(dist_net_local_t* channel, dist_net_message_t* messages,
                                             uint32_t count);
-/* Wakes a sender that waits for room, at the latest with the next receive or wait here. */
+/* Releases received messages. A sender that waits for space is woken by this program's next receive
+ * or wait at the latest. */
 DIST_NET_API void dist_net_local_release(dist_net_local_t* channel,
                                          const dist_net_message_t* messages, uint32_t count);
 
 /* ---- Signing -------------------------------------------------------------------------------- */
 
-/* The node's control process signs data with the node's key, and checks signatures of other nodes.
- * So a program can prove to others that data came from its node, also later, and over other ways
- * than the cluster's links. It carries the signature in its own messages. A signature holds the
- * node's certificate; it is good as long as that is valid and not revoked, for everybody who
- * believes the same authority. It tells the node, and not the program or the time: put what has to
- * be told besides into the data.
+/* A signature proves that data came from a node, even after the data was stored or travelled
+ * outside the cluster. The node's control process signs with the node's key, and verifies other
+ * nodes' signatures. The program carries the signature in its own messages.
  *
- * Both functions may be called from any thread. They BLOCK until control has answered, and no
- * longer than `timeout_ms`. The user has to be in /control/group of the node's configuration.
- * Errors of both:
- *   DIST_NET_UNAVAILABLE    no control process listens
- *   DIST_NET_DENIED         this user may not ask it
+ * A signature includes the node's certificate. Anyone who trusts the same authority can verify it,
+ * for as long as that certificate is valid and not revoked. It identifies only the node, so put the
+ * program's name or the time into the data if you need them.
+ *
+ * Any thread may call both functions. They BLOCK until the control process has answered, for at
+ * most `timeout_ms`. The user must be in the node's /control/group. Both can fail with:
+ *   DIST_NET_UNAVAILABLE    no control process is listening
+ *   DIST_NET_DENIED         this user may not use it
  *   DIST_NET_CONFIGURATION  the node has no certificate
  *   DIST_NET_WOULD_BLOCK    too many requests are waiting
  *   DIST_NET_TIMEOUT        no answer came in time
- *   DIST_NET_TOO_LARGE      `data_size` is over DIST_NET_SIGNED_BYTES_MAX */
+ *   DIST_NET_TOO_LARGE      `data_size` exceeds DIST_NET_SIGNED_BYTES_MAX */
 #define DIST_NET_SIGNED_BYTES_MAX 65536u
 #define DIST_NET_SIGNATURE_BYTES_MAX 16384u
 
-/* `*signature_size` is the room at `signature`, and then the signature's size, usually less than
- * 1,000 bytes. If there is less room, the result is DIST_NET_TOO_LARGE and nothing is written;
- * DIST_NET_SIGNATURE_BYTES_MAX is always enough. */
+/* Signs the data. On entry, `*signature_size` is the capacity of `signature`. On return, it is the
+ * signature's size, usually less than 1,000 bytes. If the capacity is too small, nothing is
+ * written, and the result is DIST_NET_TOO_LARGE. DIST_NET_SIGNATURE_BYTES_MAX is always enough. */
 DIST_NET_API dist_net_error_t dist_net_sign(dist_net_context_t* context, const void* data,
                                             size_t data_size, void* signature,
                                             size_t* signature_size, uint32_t timeout_ms);
-/* Writes to `signer` which node signed the data. DIST_NET_BAD_SIGNATURE: none of this cluster did,
- * or its certificate is no longer good; dist_net_last_error() says which, and `signer` is 0. */
+/* Verifies a signature, and writes the signing node to `signer`. Returns DIST_NET_BAD_SIGNATURE if
+ * no node of this cluster signed the data, or its certificate is no longer valid. `signer` is then
+ * 0, and dist_net_last_error() says which applies. */
 DIST_NET_API dist_net_error_t dist_net_verify(dist_net_context_t* context, const void* data,
                                               size_t data_size, const void* signature,
                                               size_t signature_size, raft_node_id_t* signer,
                                               uint32_t timeout_ms);
 
-/* ---- Errors and figures --------------------------------------------------------------------- */
+/* ---- Errors and statistics ------------------------------------------------------------------ */
 
-/* The constants' names: "DIST_NET_WOULD_BLOCK", "DIST_NET_DELIVERED", "DIST_NET_REASON_QUEUE". */
+/* These return a constant's name as a static string, such as "DIST_NET_WOULD_BLOCK". */
 DIST_NET_API const char* dist_net_strerror(dist_net_error_t error);
 DIST_NET_API const char* dist_net_outcome_name(dist_net_outcome_t outcome);
 DIST_NET_API const char* dist_net_reason_name(dist_net_reason_t reason);
-/* The text of this thread's last error. Valid until its next one. */
+/* Describes this thread's last error. The text is valid until the thread's next error. */
 DIST_NET_API const char* dist_net_last_error(void);
 DIST_NET_API dist_net_error_details_t dist_net_error_details(void);
 
 typedef struct {
-  uint64_t messages_sent, bytes_sent; /* accepted here; a broadcast counts each node */
-  uint64_t would_block;               /* calls that found no room */
+  uint64_t messages_sent, bytes_sent; /* accepted; a broadcast counts once for each node */
+  uint64_t would_block;               /* calls that found no space */
   uint64_t delivered, not_sent, no_receiver, unknown;
-  uint64_t refused_late; /* of not_sent: accepted here, refused by the dataplane */
+  uint64_t refused_late; /* the part of not_sent that the dataplane refused */
   uint64_t messages_received, bytes_received;
-  uint64_t bells_rung; /* the dataplane was asleep */
-  uint64_t sleeps;     /* this program was */
-  /* As the dataplane counted: */
+  uint64_t bells_rung; /* times that this program woke the dataplane */
+  uint64_t sleeps;     /* times that this program slept */
+  /* The dataplane's counters for this program: */
   uint64_t dataplane_waited;       /* messages that waited for a link or a receiver */
-  uint64_t dataplane_receive_busy; /* deliveries put off: this program was not releasing */
-  uint64_t dataplane_violations;   /* garbage found in our rings */
+  uint64_t dataplane_receive_busy; /* deliveries postponed because the program had no space */
+  uint64_t dataplane_violations;   /* invalid data found in the program's rings */
 } dist_net_statistics_t;
 DIST_NET_API dist_net_error_t dist_net_get_statistics(dist_net_context_t* context,
                                                       dist_net_statistics_t* statistics);

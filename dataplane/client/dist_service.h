@@ -1,23 +1,24 @@
-/* Replicated services: a state machine of your own, of which several programs run replicas.
- * ringroad_service.hpp is the C++ form of this header, and the manual's services.md explains it.
+/* Ringroad's C API for replicated services: your own state machine, of which several programs run
+ * replicas. ringroad_service.hpp is its C++ form, and the manual's services.md is the guide.
  *
- * Clients submit commands. The cluster puts them into one order, and stores them on a majority's
- * disks. Each replica applies them in that order, and one of them sends the reply. A command is
- * applied once, and a client's commands keep their order, whichever nodes and replicas fail.
+ * Clients submit commands. The cluster orders them, and stores them on the disks of a majority.
+ * Each replica applies them in that order, and one replica sends the reply. Each command is applied
+ * once, and each client's commands keep their order, whichever nodes and replicas fail.
  *
  * Determinism. All replicas must compute the same replies, events and snapshots from the same
- * entries. So their functions must not read a clock, draw random numbers, or depend on addresses.
+ * entries. Their functions must not read a clock, draw random numbers, or depend on addresses.
  *
- * Threads. A client or replica is an attachment of its own, and belongs to one thread at a time.
- * Neither makes progress between calls. A thread of the library only keeps a client's lease, and
- * a replica's during save and load.
- * In a child after fork(), calls return DIST_NET_DISCONNECTED.
+ * Threads. Each client or replica has its own attachment, and only one thread at a time may use it.
+ * It makes progress only during calls. A thread of the library merely renews a client's lease, and
+ * a replica's lease during save and load. In a child after fork(), calls return
+ * DIST_NET_DISCONNECTED.
  *
- * Errors are those of dist_net.h, and dist_net_last_error() has the cause and the fix. Both sides
- * wait for a node that restarts, and for a new leader. An error of a poll is final: close the
- * handle.
+ * Errors. The codes are those of dist_net.h, and dist_net_last_error() has the cause and the fix.
+ * Clients and replicas wait by themselves for a restarting node or a new leader. An error from a
+ * poll is final, so close the handle.
  *
- * Timeouts are in microseconds. A negative one waits for ever, and 0 does not wait. */
+ * Units. Sizes are in bytes. Timeouts are in microseconds. A negative one waits forever, and 0 does
+ * not wait. */
 #ifndef RINGROAD_DIST_SERVICE_H
 #define RINGROAD_DIST_SERVICE_H
 
@@ -35,72 +36,81 @@ typedef struct dist_service_replica dist_service_replica_t;
 
 /* ---- Clients -------------------------------------------------------------------------------- */
 
-/* Connects to a service, and BLOCKS until one of its replicas has answered.
- *   node    as for dist_registry_open(); may be NULL
+/* Connects to a service, and BLOCKS until one of its replicas has answered. The caller frees
+ * `*client` with dist_service_disconnect().
+ *   node    As for dist_registry_open(). It may be NULL.
  *   name    NULL, or a name under which the service remembers this client's last command. A later
- *           client with that name continues there, and replaces this one. It gets the replies
- *           again that this one has not confirmed, by a further poll and submit or by closing.
- *   window  the most commands whose replies were not polled yet; 0: 1,024
- * DIST_NET_NO_SUCH_SERVICE: no replica of it has ever run. DIST_NET_TIMEOUT: none has answered. */
+ *           client with that name replaces this one, and continues from that command. It gets
+ *           the replies again that this one has not confirmed. Polling again and submitting, or
+ *           closing, confirms the earlier replies.
+ *   window  The maximum number of commands whose replies have not been polled. 0 selects 1,024.
+ * Returns DIST_NET_NO_SUCH_SERVICE if no replica has ever run, and DIST_NET_TIMEOUT if none has
+ * answered. */
 DIST_NET_API dist_net_error_t dist_service_connect(const dist_net_options_t* node,
                                                    const char* service, const char* name,
                                                    uint32_t window, int64_t timeout_us,
                                                    dist_service_client_t** client);
-/* Waits up to a second until the commands are stored, and frees the client. The replicas then see
- * its end. They also see it 3 s after the program or its node has died. Does nothing with NULL. */
+/* Waits up to a second for the client's commands to be stored, and frees the client. The replicas'
+ * on_client_end is then called. It is also called 3 s after the program or its node has died. Does
+ * nothing with NULL. */
 DIST_NET_API void dist_service_disconnect(dist_service_client_t* client);
 
-/* The number of the latest command. They count from 1. Right after a named client has connected,
- * it is the last one that the service has applied for that name: submit those behind it again. */
+/* Returns the number of the client's latest command, counted from 1. Right after a named client has
+ * connected, that is the last command that the service has applied for this name. Submit the later
+ * ones again. */
 DIST_NET_API uint64_t dist_service_last_number(const dist_service_client_t* client);
 
-/* Copies a command, and never blocks. `number` may be NULL. A lone command leaves at once. Others
- * gather while earlier ones are in flight, and leave in a later call.
- * DIST_NET_WOULD_BLOCK: the window is full, or 16 MiB wait to be stored; poll for replies. */
+/* Copies a command for sending, and never blocks. Writes its number to `number`, unless that is
+ * NULL. A single command is sent at once. Commands that follow while it is in flight are collected
+ * into a batch, which is sent during a later call.
+ *   DIST_NET_WOULD_BLOCK  The window is full, or 16 MiB are waiting to be stored. Poll first.
+ *   DIST_NET_TOO_LARGE    `size` exceeds DIST_SERVICE_BYTES_MAX. */
 DIST_NET_API dist_net_error_t dist_service_submit(dist_service_client_t* client, const void* data,
                                                   size_t size, uint64_t* number);
 
 typedef struct {
   uint64_t number; /* of its command */
-  /* The command was applied in any case. An error says that the service could not reply or publish
-   * as it wanted to, and the reply is then empty. */
+  /* An error means that the service failed to reply or to publish an event, and the reply is then
+   * empty. The command was applied either way. */
   dist_net_error_t error;
-  const void* data; /* valid until the next poll; not aligned */
+  const void* data; /* owned by the client; valid until its next poll; not aligned */
   size_t size;
 } dist_service_reply_t;
-/* Writes up to `count` replies, in the order of their commands. Returns their number, 0 if none
- * came in time, or an error:
- *   DIST_NET_REPLACED         a later client has its name
- *   DIST_NET_NO_SUCH_SERVICE  the service was removed
- *   DIST_NET_STATE_LOST       the cluster was restored. Or this client has no name, its lease has
- *                             ended, and so have those of 1,024 later such clients */
+/* Writes up to `count` replies, in the order of their commands. Returns their number, 0 after a
+ * timeout, or a negative error:
+ *   DIST_NET_REPLACED         A later client has taken this client's name.
+ *   DIST_NET_NO_SUCH_SERVICE  The service was removed.
+ *   DIST_NET_STATE_LOST       The cluster was restored. Or this client has no name, its lease has
+ *                             expired, and 1,024 more unnamed clients have ended since. */
 DIST_NET_API int32_t dist_service_poll_replies(dist_service_client_t* client,
                                                dist_service_reply_t* replies, uint32_t count,
                                                int64_t timeout_us);
-/* Returns the last `count` replies of the latest poll unprocessed. The next poll gives them again,
- * and so does a named client's next run. */
+/* Marks the last `count` replies of the latest poll as unprocessed. The next poll returns them
+ * again, and so does the next run of a named client. */
 DIST_NET_API void dist_service_put_back(dist_service_client_t* client, uint32_t count);
 
-/* For an event loop, as dist_registry_event_fd(). dist_service_arm() returns how many milliseconds
- * you may sleep; 0 if there is work already. Then call dist_service_disarm(), and poll. */
+/* These serve an event loop, like dist_registry_event_fd(). dist_service_arm() returns how many
+ * milliseconds you may sleep, or 0 if there already is work. Afterwards call dist_service_disarm(),
+ * and poll for replies. */
 DIST_NET_API int dist_service_event_fd(dist_service_client_t* client);
 DIST_NET_API int dist_service_arm(dist_service_client_t* client);
 DIST_NET_API void dist_service_disarm(dist_service_client_t* client);
 
 /* ---- Replicas ------------------------------------------------------------------------------- */
 
-/* A command, a timer that fires, or a client's end. It is valid during the call. */
+/* An entry of the service's log: a command, an expired timer, or the end of a client. It is valid
+ * only during the callback that receives it. */
 typedef struct {
-  uint64_t position;       /* counts all three, from 1 */
-  int64_t time_ns;         /* since 1970, when the cluster took it; it never goes back */
+  uint64_t position;       /* among the entries of all three kinds, counted from 1 */
+  int64_t time_ns;         /* when the cluster accepted it, since 1970; never decreases */
   uint64_t client;         /* the same for all runs of a named client; 0 for a timer */
   const char* client_name; /* "" if it has none */
-  uint64_t number;         /* of the client's command, or of its last one; or the timer's id */
+  uint64_t number;         /* the command's number, an ended client's last one, or a timer's id */
   const void* data;        /* of a command; not aligned */
   size_t size;
 } dist_service_entry_t;
 
-/* A function that returns false ends the replica with DIST_NET_CALLBACK_FAILED. */
+/* If a callback returns false, the replica ends with DIST_NET_CALLBACK_FAILED. */
 typedef bool (*dist_service_handler_t)(void* user, const dist_service_entry_t* entry,
                                        dist_service_replica_t* replica);
 
@@ -108,60 +118,69 @@ typedef struct {
   void* user;
   dist_service_handler_t apply;
   dist_service_handler_t on_timer;      /* may be NULL */
-  dist_service_handler_t on_client_end; /* may be NULL. A client whose node was away may return */
-  /* Writes the whole state with dist_service_write(): the same bytes for the same state. */
+  dist_service_handler_t on_client_end; /* may be NULL; the client may come back later */
+  /* Writes the whole state with dist_service_write(). Equal states must give equal bytes. */
   bool (*save)(void* user, dist_service_replica_t* replica);
-  /* Replaces the whole state by what dist_service_read() gives. It may be called at any time, also
-   * after a call whose reads fell short. `version` is the saver's, and never above this one's. */
+  /* Replaces the whole state with what dist_service_read() returns. It may be called at any time,
+   * even after an earlier call whose reads came up short. `version` is that of the replica that
+   * saved the snapshot, and never exceeds this replica's. */
   bool (*load)(void* user, uint32_t version, dist_service_replica_t* replica);
-  uint32_t version; /* of the bytes that save writes */
+  uint32_t version; /* of the format that save writes */
   const char* name; /* for the status; NULL: the process's name and id */
-  /* A snapshot is due after 64 MiB of log, or twice the last snapshot's size if that is more.
-   * Unless this is 0, it is also due after so many positions, while no replica is loading. */
+  /* A snapshot is taken after 64 MiB of log, or twice the last snapshot's size if that is more. If
+   * this is not 0, one is also taken after this many entries, unless a replica is loading. */
   uint64_t snapshot_every;
 } dist_service_machine_t;
 
-/* Joins a service as one of up to 16 replicas, and creates it if it is new. BLOCKS until the
- * cluster has recorded that. It copies `machine`, whose state must be the service's first one. */
+/* Joins a service as one of its up to 16 replicas, and creates the service if it is new. BLOCKS
+ * until the cluster has recorded that. It copies `*machine`, which must be in the service's initial
+ * state. `machine->user` must outlive the replica. The caller frees `*replica` with
+ * dist_service_close(). */
 DIST_NET_API dist_net_error_t dist_service_open(const dist_net_options_t* node, const char* service,
                                                 const dist_service_machine_t* machine,
                                                 int64_t timeout_us,
                                                 dist_service_replica_t** replica);
-/* Does nothing with NULL. Not from one of the machine's functions. */
+/* Frees the replica. Does nothing with NULL. Do not call it from one of the machine's callbacks. */
 DIST_NET_API void dist_service_close(dist_service_replica_t* replica);
 
-/* Calls the machine's functions for the entries that have come, and waits for the first one. Call
- * it at least once a second. A save or load may outlast the timeout. Returns the number of batches
- * that it has applied, or an error:
- *   DIST_NET_DIVERGED         a majority of the replicas contradicts this one
- *   DIST_NET_BAD_SNAPSHOT     the snapshot is of a later version, or load has not read all of it
- *   DIST_NET_STATE_LOST       the cluster was restored, or has lost an entry of the log
- *   DIST_NET_NO_SUCH_SERVICE  the service was removed
- *   DIST_NET_DENIED           /rights refuses a topic that it publishes on */
+/* Waits for an entry, and runs the machine's callbacks in this thread for all entries that have
+ * arrived. Call it at least once a second. A save or load may outlast the timeout. Returns the
+ * number of batches that were applied, or a negative error:
+ *   DIST_NET_DIVERGED         A majority of the replicas disagrees with this one.
+ *   DIST_NET_BAD_SNAPSHOT     The snapshot has a later version, or load did not read all of it.
+ *   DIST_NET_STATE_LOST       The cluster was restored, or has lost an entry of the log.
+ *   DIST_NET_NO_SUCH_SERVICE  The service was removed.
+ *   DIST_NET_DENIED           /rights forbids a topic that the service publishes on.
+ *   DIST_NET_CALLBACK_FAILED  A callback returned false. */
 DIST_NET_API int32_t dist_service_poll(dist_service_replica_t* replica, int64_t timeout_us);
-/* Of the last entry that it has applied or loaded. */
+/* Returns the position of the last entry that the replica has applied, or that its snapshot
+ * covers. */
 DIST_NET_API uint64_t dist_service_position(const dist_service_replica_t* replica);
 
-/* For apply. Adds bytes to the command's reply, which is empty otherwise. */
+/* Appends bytes to the reply to the current command, which is otherwise empty. Call it only from
+ * apply. */
 DIST_NET_API dist_net_error_t dist_service_reply(dist_service_replica_t* replica, const void* data,
                                                  size_t size);
-/* For apply, on_timer and on_client_end, as the next two are. The event appears once and in order
- * on that durable topic, which is declared if need be. While a topic refuses an event, later ones
- * wait, and in the end so do commands. */
+/* Publishes an event, which appears once and in order on that durable topic. The topic is declared
+ * if necessary. While a topic refuses an event, later events wait, and eventually commands do too.
+ * Call this function and the next two only from apply, on_timer or on_client_end. */
 DIST_NET_API dist_net_error_t dist_service_publish(dist_service_replica_t* replica,
                                                    const char* topic, size_t topic_size,
                                                    const void* data, size_t size);
-/* Calls on_timer once when the service's time has reached `time_ns`. It replaces the timer that
- * has that id. Timers are part of the snapshot. */
+/* Sets a timer, which calls on_timer once when the service's time reaches `time_ns`, counted since
+ * 1970. It replaces any timer with the same id. Timers are saved in the snapshot. */
 DIST_NET_API dist_net_error_t dist_service_schedule(dist_service_replica_t* replica, uint64_t id,
                                                     int64_t time_ns);
+/* Removes the timer with that id. */
 DIST_NET_API dist_net_error_t dist_service_cancel(dist_service_replica_t* replica, uint64_t id);
 
-/* For save. May BLOCK while earlier bytes are being stored. */
+/* Appends bytes to the snapshot. Call it only from save. It may BLOCK while earlier bytes are being
+ * stored. */
 DIST_NET_API dist_net_error_t dist_service_write(dist_service_replica_t* replica, const void* data,
                                                  size_t size);
-/* For load. BLOCKS, and returns `size`. It returns less at the snapshot's end, or if the snapshot
- * cannot be read now. Return from load then: in the second case it is called again later. */
+/* Reads from the snapshot. Call it only from load. It BLOCKS, and normally returns `size`. It
+ * returns less at the end of the snapshot, or if the snapshot is unavailable for now. In both
+ * cases, return from load. In the second case, load is called again later. */
 DIST_NET_API size_t dist_service_read(dist_service_replica_t* replica, void* data, size_t size);
 
 #ifdef __cplusplus

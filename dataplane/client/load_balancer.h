@@ -1,21 +1,22 @@
-/* Which node, or which instance of a service, should do this? The answer comes from shared memory,
- * in the caller's thread: without a message, a lock or a system call.
+/* Ringroad's C API for choosing the node, or the instance of a service, that should handle a
+ * request. A choice reads shared memory in the caller's thread, and needs no message, lock or
+ * system call.
  *
- * The node's control process publishes a table of the cluster's nodes: their health, load, weights
- * and zones. A choice uses the table and what this program has seen itself. So tell the library how
- * each request ended, by load_balancer_report_request_result(). Without that it still balances, but
- * does not notice a node that fails for this program alone, and soon takes near nodes for busy.
+ * The node's control process publishes a table with each node's health, load, weight and zone. A
+ * choice combines that table with what this program has observed. So report how each request ended,
+ * with load_balancer_report_request_result(). Without reports, the library still balances, but it
+ * cannot notice a node that fails only for this program, and it soon considers nearby nodes busy.
  *
- * Each service is balanced by itself, and so are the choices without a service. Results of one
- * never change the choices for another. A node that is unreachable, failed or drained is left out
- * of all.
+ * Each service is balanced separately, and so are the choices without a service. The results for
+ * one never change the choices for another. A node that is unreachable, failed or drained is left
+ * out of all choices.
  *
- * Node 0 is no node. A choice returns it when no healthy node is left; dist_net_last_error() then
- * says why. Never send to it.
+ * Errors. A choice returns node 0 if no healthy node is left, and dist_net_last_error() then says
+ * why. Never send to node 0.
  *
- * Threads. All functions may be called from any thread. Each thread counts its own requests under
- * way, so threads do not slow each other down. Another thread than the one that chose may report a
- * result. Choices go on while the control process is away, with its last table. */
+ * Threads. Any thread may call any function. Each thread counts its own requests in flight, so
+ * threads do not slow each other down. One thread may report the result of another's choice. While
+ * the control process is down, choices continue with its last table. */
 #ifndef RINGROAD_LOAD_BALANCER_H
 #define RINGROAD_LOAD_BALANCER_H
 
@@ -25,124 +26,127 @@
 extern "C" {
 #endif
 
-/* Algorithms. Any other number is refused. */
+/* The algorithms. Any other number is rejected. */
 #define LOAD_BALANCER_ROUND_ROBIN 0     /* in turn, by weight */
 #define LOAD_BALANCER_LEAST_LOADED 1    /* fewest requests of this thread, then the lowest load */
 #define LOAD_BALANCER_LATENCY 2         /* the quicker of two random nodes */
 #define LOAD_BALANCER_ADAPTIVE 3        /* the shortest expected time, by a model that learns */
 #define LOAD_BALANCER_CONSISTENT_HASH 4 /* the same node for the same session key */
 
-/* Finds the table of the node that dist_net_init() named; without that, of the only node on this
- * machine. Returns 0, or an error as a dist_net_error_t: DIST_NET_UNAVAILABLE when no control
- * process has published a table yet. Once it has returned 0, further calls do nothing; but
- * DIST_NET_ALREADY_STARTED tells that dist_net_init() has named another node since. */
+/* Maps the table of the node that was given to dist_net_init(), or else of the only node on this
+ * machine. Returns 0 or a dist_net_error_t. After one success, further calls do nothing.
+ *   DIST_NET_UNAVAILABLE      No control process has published a table yet.
+ *   DIST_NET_ALREADY_STARTED  dist_net_init() has named a different node since the first success.
+ */
 DIST_NET_API int load_balancer_init(void);
 
-/* Chooses a node. The key (of any bytes) is for LOAD_BALANCER_CONSISTENT_HASH; others ignore it,
- * and it may be NULL. Returns 0 if no healthy node is left, or on a wrong argument. */
+/* Chooses a node. Only LOAD_BALANCER_CONSISTENT_HASH uses the key, which consists of `key_len`
+ * arbitrary bytes. For the other algorithms it may be NULL. Returns 0 if no healthy node is left,
+ * or an argument is invalid. */
 DIST_NET_API raft_node_id_t load_balancer_select_node(int algorithm, const void* session_key,
                                                       size_t key_len);
 
-/* Reports a node's load, for this program's own choices. The node's control process reports its
- * load by itself, so call this only if the program knows more, or sooner. It helps most to call it
- * with each reply, if the reply says how many requests still wait there. Once each near node
- * has a queue of 4 (at the default limit of load), other zones get work too.
- *   cpu_usage, memory_usage, network_usage   0 to 1
- *   queue_depth                              requests at the node, of all callers
- *   messages_per_second                      for people; does not change a choice */
+/* Reports a node's load, which affects only this program's choices. Each control process already
+ * reports its node's load, so call this only if the program has better or newer information. It
+ * helps most if each reply says how many requests are still waiting at that node. With the default
+ * load limit, other zones get work once every nearby node has a queue of 4.
+ *   cpu_usage, memory_usage, network_usage   from 0 to 1
+ *   queue_depth                              the requests at the node, from all callers
+ *   messages_per_second                      only for display; it does not affect choices */
 DIST_NET_API void load_balancer_update_node_metrics(raft_node_id_t node_id, float cpu_usage,
                                                     float memory_usage, float network_usage,
                                                     uint32_t queue_depth,
                                                     uint64_t messages_per_second);
 
-/* The end of a request to a chosen node. After 3 failures in a row (configurable) this program does
- * not choose the node for a second, then tries it again; after the next failure it waits twice as
- * long. Failures have no response time.
+/* Reports how a request to a chosen node ended. The response time of a failure is ignored. After 3
+ * consecutive failures, or the configured number, this program avoids the node for a second and
+ * then tries it again. Another failure doubles that pause.
  *
- * If the node was chosen for a service, the result counts for that service's instance alone. While
- * choices for several services are open at the node, it counts for none of them: such programs use
- * load_balancer_select_instances(). */
+ * If the node was chosen for a service, the result counts only for that service's instance. If
+ * choices for several services are outstanding at the node, it counts for none of them. Such
+ * programs should use load_balancer_select_instances(). */
 DIST_NET_API void load_balancer_report_request_result(raft_node_id_t node_id, bool success,
                                                       uint64_t response_time_ns);
 
-/* Takes a choice back, for a request that was not made after all, such as without room to send it.
- * That is neither a success nor a failure of the node. For about a quarter of a second this program
- * prefers other nodes, also those of other zones. A session key keeps its node. */
+/* Cancels a choice whose request was not made, for example because there was no buffer space. That
+ * counts as neither a success nor a failure. For about a quarter of a second, this program prefers
+ * other nodes, even in other zones. A session key keeps its node. */
 DIST_NET_API void load_balancer_take_back(raft_node_id_t node_id);
 
-/* ---- More than one answer, or not from all nodes --------------------------------------------- */
+/* ---- Several choices at once, and choices among some nodes ---------------------------------- */
 
 /* Nodes as a mask: LOAD_BALANCER_NODE(1) | LOAD_BALANCER_NODE(3). */
 #define LOAD_BALANCER_NODE(id) ((uint64_t)1 << ((id) - 1))
 
-/* For work that needs consensus, such as writes to dist_registry.h: only nodes on a side of the
- * network that has a majority. A cut counts after a few seconds. Without such a node the error is
- * DIST_NET_NO_CONSENSUS. */
+/* Chooses only among nodes that can reach a majority, for work such as registry writes. A partition
+ * is noticed after a few seconds. If there is no such node, the error is DIST_NET_NO_CONSENSUS. */
 #define LOAD_BALANCER_NEEDS_CONSENSUS 1u
 
 typedef struct {
   int algorithm;
-  /* No node or instance with this many requests of this thread without a result. 0: no limit. If
-   * all have it, the error is DIST_NET_WOULD_BLOCK: hold the request back until a result comes. */
+  /* Skips a node or instance that has this many of this thread's requests outstanding. 0 means no
+   * limit. If all are skipped, the error is DIST_NET_WOULD_BLOCK, so hold the request until a
+   * result arrives. */
   uint32_t outstanding_max;
   uint32_t flags;           /* LOAD_BALANCER_NEEDS_CONSENSUS or 0 */
-  const void* session_keys; /* a key for each choice, one behind the other; or NULL */
-  size_t key_len;           /* of one key */
+  const void* session_keys; /* one key for each choice, stored back to back; or NULL */
+  size_t key_len;           /* the size of one key, in bytes */
   const char* service;      /* only nodes that have this service type; NULL: any */
   uint64_t among;           /* only these nodes; 0: any */
   uint64_t except;          /* not these nodes, such as one that has just failed */
-  const float* weights;     /* of nodes 1 to 64, in place of the cluster's, above 0; or NULL */
+  const float* weights;     /* NULL, or positive weights that replace those of nodes 1 to 64 */
 } load_balancer_request_t;
 
-/* Makes up to `count` choices, each as load_balancer_select_node() does. Returns how many it wrote
- * to `nodes`. If that is less than `count`, dist_net_last_error() says why. */
+/* Makes up to `count` choices, each like load_balancer_select_node(), and writes them to `nodes`.
+ * Returns their number. If that is less than `count`, dist_net_last_error() says why. */
 DIST_NET_API uint32_t load_balancer_select(const load_balancer_request_t* request,
                                            raft_node_id_t* nodes, uint32_t count);
 
 /* ---- Instances of a service ------------------------------------------------------------------ */
 
-/* An instance is one registration of service_discovery.h, and a service is all those of one type.
- * Each instance has its own health, statistics and slow start, also if several share a node. The
- * last healthy instance of a service is never ejected. */
+/* An instance is one registration through service_discovery.h, and a service consists of all
+ * instances of one type. Each instance has its own health, statistics and slow start, even if
+ * several share a node. The last healthy instance of a service is never ejected. */
 typedef struct {
   raft_node_id_t node;
-  uint32_t message_type; /* as a lookup shows it */
+  uint32_t message_type; /* the type with which to send to this instance */
   uint64_t reserved[2];
 } load_balancer_instance_t;
 
-/* As load_balancer_select(), but chooses instances of `request->service`. Its masks and weights
- * apply to the instances' nodes. A thread allocates memory when it first uses a service.
- *   DIST_NET_NO_SUCH_NODE   the service has no instance
- *   DIST_NET_NOT_CONNECTED  none is on a node that takes work */
+/* Like load_balancer_select(), but chooses instances of `request->service`. The request's masks and
+ * weights apply to the instances' nodes. A thread allocates memory when it first uses a service.
+ *   DIST_NET_NO_SUCH_NODE   The service has no instance.
+ *   DIST_NET_NOT_CONNECTED  No instance is on a node that accepts work. */
 DIST_NET_API uint32_t load_balancer_select_instances(const load_balancer_request_t* request,
                                                      load_balancer_instance_t* instances,
                                                      uint32_t count);
 
-/* As the functions for a chosen node above. They do nothing if the instance has gone. */
+/* These report a result, cancel a choice, and report a queue length, like the functions for nodes
+ * above. They do nothing if the instance no longer exists. */
 DIST_NET_API void load_balancer_report_instance_result(const load_balancer_instance_t* instance,
                                                        bool success, uint64_t response_time_ns);
 DIST_NET_API void load_balancer_take_instance_back(const load_balancer_instance_t* instance);
 DIST_NET_API void load_balancer_update_instance_queue(const load_balancer_instance_t* instance,
                                                       uint32_t queue_depth);
 
-/* A message to a service with this type, or with the type of any instance, arrives with the type of
- * the chosen instance. Any other type stays as it is, so all instances must have bound it. */
+/* If a message to a service has this type, or the type of any instance, it arrives with the chosen
+ * instance's type. Any other type is left unchanged, so all instances must have bound it. */
 #define LOAD_BALANCER_INSTANCE_TYPE 0xfff00000u
 
-/* A service as a destination: put the result where dist_net_send_message(), dist_net_send() and
- * dist_net_commit() take a node. For each message, the node's dataplane chooses one of the
- * service's instances: in turn, by weight, first those that are near, healthy and have room. The
- * outcome names the node. Until the choice, the message counts toward the program's limits of each
- * node that may get it. Messages to a service may overtake each other.
+/* Returns a destination that stands for a service, or 0 on an error. Pass it in place of a node to
+ * dist_net_send_message(), dist_net_send() or dist_net_commit(). It requires load_balancer_init(),
+ * and stays valid for the life of the process. A program can name 65,536 services.
  *
- * The number holds as long as the process runs, and needs load_balancer_init(). A program can name
- * 65,536 services. Returns 0 on an error. While no node has the service, sending to it fails with
- * DIST_NET_NO_SUCH_NODE. */
+ * The dataplane chooses an instance for each message. It takes them in turn, by weight, and prefers
+ * those that are nearby, healthy and have space. The outcome names the chosen node. Until the
+ * choice is made, the message counts toward the program's limits for every node that may get it.
+ * Messages to a service may overtake each other. While the service has no instance, sending fails
+ * with DIST_NET_NO_SUCH_NODE. */
 DIST_NET_API raft_node_id_t load_balancer_service(const char* service);
 
-/* Writes for people what a choice would go by now: a line for each node or instance, and the
- * model's weights and error. Chooses nothing. Returns the length of the whole text, as snprintf()
- * does. */
+/* Writes a readable description of what a choice would be based on now, without making one. It has
+ * a line for each node or instance, and the model's weights and error. Like snprintf(), it returns
+ * the length of the whole text. */
 DIST_NET_API size_t load_balancer_explain(const load_balancer_request_t* request, char* text,
                                           size_t size);
 

@@ -1,4 +1,4 @@
-// Agents in C++20. This header stands on dist_agent.h, which has the contract of each verb.
+// Agents in C++20. This header wraps dist_agent.h, which has the contract of each operation.
 //
 //   ringroad::Agent me("alice");
 //   const auto server = me.serve("greet", [](const ringroad::Message& call) {
@@ -6,15 +6,15 @@
 //   });
 //   std::cout << me.call("greet", "world").text();
 //
-// Errors. Whatever fails throws ringroad::Error.
+// Errors. Every failure throws ringroad::Error.
 //
-// Ownership. Each object releases what it holds, and they may end in any order. The agent leaves
-// the cluster when the Agent and all that it has given out are gone.
+// Ownership. Each object releases its own resources, and objects may be destroyed in any order. The
+// agent leaves the cluster when the Agent and all objects that it has returned are destroyed.
 //
-// Threads. Any thread may use any object. No thread may use one while it is moved, closed or ended.
+// Threads. Any thread may use any object, but not while it is being moved, closed or destroyed.
 //
-// The file is long because most programs need only this header. ringroad_jobs.hpp adds jobs'
-// results by id, and queues' settings.
+// The file is long because most programs need only this header. ringroad_jobs.hpp adds the settings
+// of queues, and the results of jobs by id.
 #ifndef RINGROAD_HPP
 #define RINGROAD_HPP
 
@@ -54,9 +54,9 @@ class Error : public std::runtime_error {
       : std::runtime_error(text), code_(code), written_(written), last_(last) {}
 
   dist_agent_error_t code() const noexcept { return code_; }
-  // What a write of several entries had done before it failed.
+  // For a failed write of several entries: what had been written before the failure.
   Written written() const noexcept { return written_; }
-  // Of DIST_AGENT_NOT_LAST: the topic's last position.
+  // For DIST_AGENT_NOT_LAST: the topic's last position.
   std::uint64_t last() const noexcept { return last_; }
 
  private:
@@ -163,14 +163,14 @@ struct Collector {
 
 }  // namespace internal
 
-// As dist_agent_write_t.
+// See dist_agent_write_t.
 struct WriteOptions {
-  std::optional<std::string> key = {};  // stores a repeated write once
+  std::optional<std::string> key = {};  // an idempotency key
   Duration key_window{};
   Duration delay{};  // of jobs
   Duration timeout = kDefaultTimeout;
 
-  // It points into this object.
+  // The result points into this object.
   dist_agent_write_t to_c() const {
     if (key && key->find('\0') != std::string::npos)
       throw Error(DIST_AGENT_INVALID_ARGUMENT, "a key has a zero byte");
@@ -183,8 +183,8 @@ struct WriteOptions {
 
 // ---- Messages ----------------------------------------------------------------------------------
 
-// A call, job, event, reply or change of presence. Its views live as long as it does. When it ends,
-// an event counts as read, and a call or job without an answer fails.
+// A call, job, event, reply or change of presence. Its views are valid for as long as it exists.
+// When it is destroyed, an event counts as read, and an unanswered call or job fails.
 class Message {
  public:
   Message(internal::SharedAgent agent, const dist_agent_message_t* message)
@@ -202,14 +202,14 @@ class Message {
   std::uint64_t missed() const { return message_->missed; }
   std::uint64_t id() const { return message_->id; }
   Time time() const { return Time(std::chrono::nanoseconds(message_->time_ns)); }
-  std::uint32_t attempt() const { return message_->attempt; }  // above 1: perhaps done before
+  std::uint32_t attempt() const { return message_->attempt; }  // above 1, it may be a repeat
   std::string_view last_error() const { return message_->last_error; }  // of a job or dead letter
   raft_node_id_t node() const { return message_->node; }
   dist_agent_job_state_t state() const { return message_->state; }  // of Queue::result()
   std::uint64_t request() const { return message_->request; }       // see Agent::revocations()
   const dist_agent_message_t* handle() const { return message_.get(); }
 
-  // Of a request from Source::take(). False: it is revoked, and must not run. See
+  // Starts a request from Source::take(). Returns false if it is revoked and must not run. See
   // dist_agent_start().
   bool start(Duration run_time = Duration::zero()) const {
     const auto error = dist_agent_start(message_.get(), internal::to_long_ms(run_time));
@@ -223,30 +223,31 @@ class Message {
   void reply_part(Data part) const {
     internal::check(dist_agent_reply_part(message_.get(), part.data(), part.size()));
   }
-  // The job is still in work: its queue's patience begins anew.
+  // Restarts the timeout of a running job.
   void extend() const { internal::check(dist_agent_extend(message_.get())); }
-  // Fails a call, or gives a job back.
+  // Fails a call, or this attempt of a job.
   void fail(std::string_view why) const {
     internal::check(dist_agent_fail(message_.get(), std::string(why).c_str()));
   }
-  // Gives a job back, for another attempt after that time.
+  // Fails this attempt of a job. The next one starts after `delay`.
   void retry(Duration delay, std::string_view why = {}) const {
     internal::check(
         dist_agent_retry(message_.get(), internal::to_long_ms(delay), std::string(why).c_str()));
   }
-  // As retry(), but it uses no attempt: for a rate limit, or a service that is down.
+  // Like retry(), but uses no attempt. Use it for a rate limit or an outage.
   void postpone(Duration delay, std::string_view why = {}) const {
     internal::check(
         dist_agent_postpone(message_.get(), internal::to_long_ms(delay), std::string(why).c_str()));
   }
-  // Fails a job for good.
+  // Fails a job permanently.
   void reject(std::string_view why) const {
     internal::check(dist_agent_reject(message_.get(), std::string(why).c_str()));
   }
-  // Gives it to another agent, without using an attempt.
+  // Hands the request to another agent, without using an attempt.
   void pass() const { internal::check(dist_agent_pass(message_.get())); }
-  // The handler should stop, since its answer is no longer wanted: after a cancellation, a timeout,
-  // the caller's leaving, or the grace time of Server::stop().
+  // Returns whether the handler should stop, because its answer is no longer wanted. That happens
+  // after a cancellation or a timeout, when the caller has gone, or after the grace period of
+  // Server::stop().
   bool revoked() const {
     return (is_abandoned_ != nullptr && *is_abandoned_) || dist_agent_revoked(message_.get());
   }
@@ -258,8 +259,8 @@ class Message {
   const std::atomic<bool>* is_abandoned_ = nullptr;  // of its Server
 };
 
-// Where messages come from. A `for` loop over it waits for each. The loop over a call's replies
-// ends behind the last one. Other loops end by `break` or an Error.
+// A source of messages. A `for` loop over it waits for each one. A loop over a call's replies ends
+// after the last part. Other loops end only by `break` or an Error.
 class Source {
  public:
   enum class Of { kMany, kCall };
@@ -271,7 +272,7 @@ class Source {
     internal::check(dist_agent_next(source_.get(), internal::to_ms(timeout), &message));
     return {source_.get_deleter().agent, message};
   }
-  // As next(), but a timeout is no error.
+  // Like next(), but returns std::nullopt after a timeout.
   std::optional<Message> poll(Duration timeout = Duration::zero()) const {
     const dist_agent_message_t* message = nullptr;
     const auto error = dist_agent_next(source_.get(), internal::to_ms(timeout), &message);
@@ -279,7 +280,7 @@ class Source {
     internal::check(error);
     return Message(source_.get_deleter().agent, message);
   }
-  // As poll(), but a request has not started: see Message::start().
+  // Like poll(), but does not start a request. Call Message::start() for that.
   std::optional<Message> take(Duration timeout = Duration::zero()) const {
     const dist_agent_message_t* message = nullptr;
     std::size_t count = 0;
@@ -291,7 +292,7 @@ class Source {
   }
   // See dist_agent_skipped().
   std::uint64_t skipped() const { return dist_agent_skipped(source_.get()); }
-  // Stops serving or following. Its messages live on.
+  // Stops serving or following. The messages that it has returned stay valid.
   void close() { source_.reset(); }
   dist_agent_source_t* handle() const { return source_.get(); }
 
@@ -326,15 +327,16 @@ class Source {
 // ---- Serving -----------------------------------------------------------------------------------
 
 struct ServeOptions {
-  std::uint32_t workers = 1;  // threads that call the handler, also at the same time
+  std::uint32_t workers = 1;  // threads that call the handler concurrently
   std::uint32_t window = 0;   // jobs that the agent holds at most; 0: one for each worker
   Duration timeout = kDefaultTimeout;
 };
 
-// Threads that hand a source's calls and jobs to a handler, which takes a `const Message&`. It
-// returns the result, as anything that makes Data, or nothing. To return replies or acknowledges.
-// To throw fails the call, or gives the job back. If the handler has answered by itself, as with
-// Message::retry(), that holds. A Server that ends waits for running handlers.
+// Runs threads that pass a source's calls and jobs to a handler. The handler takes a `const
+// Message&`, and returns void or anything that converts to Data. Returning replies to the call, or
+// acknowledges the job. Throwing fails the call, or this attempt of the job. If the handler has
+// already answered, as with Message::retry(), that answer counts. The destructor waits for running
+// handlers.
 class [[nodiscard]] Server {
  public:
   template <typename Handler>
@@ -351,12 +353,13 @@ class [[nodiscard]] Server {
     }
   }
 
-  // Takes no more requests, and returns at once. Running handlers finish, and may use the agent.
-  // After `grace`, wait() and the destructor abandon them: their requests fail and are revoked().
-  // An abandoned handler runs on in its thread, so all that it refers to must stay alive.
+  // Stops taking requests, and returns at once. Running handlers continue, and may use the agent.
+  // After `grace`, wait() and the destructor abandon them, and their requests fail and become
+  // revoked(). An abandoned handler keeps running in its thread, so everything that it refers to
+  // must stay alive.
   void stop(Duration grace = kForever) const { owner_->state->stop(grace); }
-  // Serves until stop() or Agent::interrupt(). Throws if an error has ended the workers. For one
-  // thread only.
+  // Blocks until stop() or Agent::interrupt(). Throws if an error has ended the workers. Only one
+  // thread may call it.
   void wait() const {
     owner_->state->join();
     if (owner_->state->failure) std::rethrow_exception(owner_->state->failure);
@@ -473,8 +476,9 @@ class [[nodiscard]] Server {
 
 // ---- Streams -----------------------------------------------------------------------------------
 
-// The limits of a stream, as in dist_agent_keep_t. Zero leaves one as it is, or is the default
-// for a new stream. kForever takes an age away, and DIST_AGENT_ALL_COPIES a number of copies.
+// A stream's settings; see dist_agent_keep_t. Zero leaves a setting unchanged, or selects its
+// default for a new stream. kForever removes an age limit, and DIST_AGENT_ALL_COPIES stores the
+// stream on all members again.
 struct Keep {
   std::uint64_t bytes_max = 0;
   Duration age_max{};
@@ -484,7 +488,7 @@ struct Keep {
   std::uint32_t copies = 0;  // 1, 3 or 5 members keep it on their disks; by default all
 };
 
-// As dist_agent_queue_settings_t.
+// See dist_agent_queue_settings_t.
 struct QueueSettings {
   bool is_paused = false;
   double rate = 0;  // attempts that start per second, over all workers; 0: no limit
@@ -492,7 +496,7 @@ struct QueueSettings {
   Duration keep_results{};
 };
 
-// As dist_agent_stream_info_t.
+// See dist_agent_stream_info_t.
 struct StreamInfo {
   std::string name;
   Keep keep;
@@ -516,7 +520,7 @@ struct Since {
 
   static Since now() { return {}; }
   static Since beginning() { return {DIST_AGENT_FROM_BEGINNING}; }
-  // With the event's history(), follow() throws DIST_AGENT_NOT_FOUND after a restore.
+  // If you pass the event's history() too, follow() throws DIST_AGENT_NOT_FOUND after a restore.
   static Since position(std::uint64_t first, std::uint64_t of_history = 0) {
     return {DIST_AGENT_FROM_POSITION, first, of_history};
   }
@@ -528,18 +532,18 @@ struct Since {
 
 struct FollowOptions {
   Since since = {};
-  std::string follower = {};  // a name whose position is kept; that comes before `since`
+  std::string follower = {};                    // a name whose stored position overrides `since`
   dist_agent_stream_t kind = DIST_AGENT_TOPIC;  // or DIST_AGENT_DEAD_LETTERS
   Duration timeout = kDefaultTimeout;
 };
 
-// A topic by its name. To follow, the name may be a pattern.
+// Refers to a topic by name. For following, the name may be a pattern.
 class Topic {
  public:
   Topic(internal::SharedAgent agent, std::string_view name)
       : agent_(std::move(agent)), name_(name) {}
 
-  // Returns the event's position, or 0 if the topic keeps nothing.
+  // Returns the event's position, or 0 for a live topic.
   std::uint64_t publish(Data event, Duration timeout = kDefaultTimeout) const {
     return publish_all(std::span(&event, 1), timeout).first;
   }
@@ -552,7 +556,8 @@ class Topic {
                                             internal::to_ms(options.timeout), &written));
     return written;
   }
-  // A range of whatever makes Data. It is much faster than a publish() for each.
+  // Publishes a range of values that convert to Data. That is much faster than a publish() for
+  // each.
   template <typename Range>
   Written publish_all(Range&& events, Duration timeout = kDefaultTimeout) const {
     const internal::Batch batch(events);
@@ -563,8 +568,8 @@ class Topic {
     internal::check(error, written);
     return written;
   }
-  // Publishes only if a kept topic still ends at the position `last`, which is 0 for a new one.
-  // Else it throws DIST_AGENT_NOT_LAST. Returns the event's position.
+  // Publishes only if the durable topic's last position is still `last`, which is 0 for a new
+  // topic. Returns the event's position, or throws DIST_AGENT_NOT_LAST.
   std::uint64_t publish_if_last(std::uint64_t last, Data event,
                                 Duration timeout = kDefaultTimeout) const {
     const std::uint32_t patience_ms = std::max(internal::to_short_ms(timeout), 1U);
@@ -615,7 +620,7 @@ class Topic {
   internal::Name name_;
 };
 
-// As dist_agent_job_t.
+// See dist_agent_job_t.
 struct JobInfo {
   std::uint64_t id;
   dist_agent_job_state_t state;
@@ -666,10 +671,10 @@ inline void collect_job(void* context, const dist_agent_job_t* job) {
 
 struct MapOptions {
   std::size_t window = 64;       // jobs that are submitted and have no result yet
-  Duration deadline = kForever;  // for all of them, from the call on
+  Duration deadline = kForever;  // for all jobs, counted from the call
 };
 
-// The end of one job of Agent::map().
+// The result of one job of Agent::map().
 struct Done {
   std::size_t index;  // of its payload
   Message message;
@@ -687,7 +692,7 @@ struct Done {
 
 // ---- Leaders -----------------------------------------------------------------------------------
 
-// The agent leads until this ends, or until it is lost().
+// The agent is the leader until this object is destroyed, or until lost() returns true.
 class [[nodiscard]] Term {
  public:
   Term(internal::SharedAgent agent, dist_agent_term_t* term) : term_(term, {std::move(agent)}) {}
@@ -706,7 +711,8 @@ class [[nodiscard]] Term {
 
 // ---- The agent ---------------------------------------------------------------------------------
 
-// The first four are as in dist_net_options_t. Empty texts and zeros are the defaults.
+// The first four members are those of dist_net_options_t. Empty strings and zeros select the
+// defaults.
 struct AgentOptions {
   raft_node_id_t node = DIST_NET_ANY_NODE;
   std::string socket = {};
@@ -725,7 +731,7 @@ struct AgentInfo {
 
 class Agent {
  public:
-  // An empty name: a random one.
+  // An empty name selects a random one.
   explicit Agent(std::string_view own_name = {}, const AgentOptions& options = {}) {
     const internal::Name socket(options.socket), config_file(options.config_file);
     dist_net_options_t where{};
@@ -742,12 +748,12 @@ class Agent {
 
   std::string_view name() const { return dist_agent_name(handle()); }
   std::size_t data_bytes_max() const { return dist_agent_data_bytes_max(handle()); }
-  // What waits throws DIST_AGENT_INTERRUPTED, now and from now on. Servers take no more work.
+  // Makes all current and future waits throw DIST_AGENT_INTERRUPTED. Servers take no more work.
   void interrupt() const { dist_agent_interrupt(handle()); }
   dist_agent_t* handle() const { return agent_.get(); }
   const internal::SharedAgent& shared_handle() const { return agent_; }  // keeps the agent open
 
-  // Serves the calls and jobs of a name. An empty one: the calls to the agent's own name.
+  // Serves the calls and jobs of a name. An empty name serves the calls to the agent's own name.
   template <typename Handler>
   Server serve(std::string_view service, Handler handler, const ServeOptions& options = {}) const {
     return {take(service, window_of(options), options.timeout), std::move(handler),
@@ -757,7 +763,7 @@ class Agent {
   Server serve_inbox(Handler handler, const ServeOptions& options = {}) const {
     return {inbox(window_of(options)), std::move(handler), options.workers};
   }
-  // As the two above, without threads: the caller finishes each message.
+  // Like the two functions above, but without threads. The caller answers each message itself.
   [[nodiscard]] Source take(std::string_view service, std::uint32_t window = 1,
                             Duration timeout = kDefaultTimeout) const {
     dist_agent_source_t* source = nullptr;
@@ -778,7 +784,8 @@ class Agent {
                                     request.size(), internal::to_ms(timeout), &reply));
     return {agent_, reply};
   }
-  // Gives the parts as they come, and then a DIST_AGENT_REPLY or a DIST_AGENT_FAILURE.
+  // Starts a call. The source yields the parts of the reply as they arrive, and then a
+  // DIST_AGENT_REPLY or a DIST_AGENT_FAILURE.
   [[nodiscard]] Source begin_call(std::string_view whom, Data request = {},
                                   Duration timeout = kDefaultTimeout) const {
     dist_agent_source_t* replies = nullptr;
@@ -786,7 +793,7 @@ class Agent {
                                           request.size(), internal::to_ms(timeout), &replies));
     return {agent_, replies, Source::Of::kCall};
   }
-  // Puts data into the inbox of an agent, which may be away.
+  // Stores data in the inbox of an agent, which need not be running.
   void send(std::string_view to, Data data, Duration timeout = kDefaultTimeout) const {
     internal::check(dist_agent_send(handle(), internal::Name(to).get(), data.data(), data.size(),
                                     internal::to_ms(timeout)));
@@ -821,7 +828,7 @@ class Agent {
     internal::check(error, written);
     return written;
   }
-  // Nothing: it is finished or cancelled (see Queue::result()), or there never was one.
+  // Returns std::nullopt if the job is done or cancelled, or never existed. See Queue::result().
   std::optional<JobInfo> inspect(std::string_view queue, std::uint64_t id,
                                  Duration timeout = kDefaultTimeout) const {
     internal::Collector<JobInfo> found;
@@ -830,12 +837,12 @@ class Agent {
     if (!internal::was_found(error)) return std::nullopt;
     return found.take().front();
   }
-  // False: it has ended already, or there never was one.
+  // Returns false if the job has already ended, or never existed.
   bool cancel(std::string_view queue, std::uint64_t id, Duration timeout = kDefaultTimeout) const {
     return internal::was_found(
         dist_agent_cancel(handle(), internal::Name(queue).get(), id, internal::to_ms(timeout)));
   }
-  // Moves the dead letters back. Returns how many.
+  // Moves the dead letters back into their queue, and returns their number.
   std::uint64_t resubmit(std::string_view queue, dist_agent_stream_t kind = DIST_AGENT_QUEUE,
                          Duration timeout = kDefaultTimeout) const {
     Written written{};
@@ -851,23 +858,25 @@ class Agent {
     return {agent_, source};
   }
 
-  // Also those of jobs that earlier runs of this agent have submitted with such a source.
+  // A source of results that survive the program. It also yields the results of jobs that earlier
+  // runs of this agent submitted with such a source.
   [[nodiscard]] Source kept_results() const {
     dist_agent_source_t* source = nullptr;
     internal::check(dist_agent_kept_results(handle(), &source));
     return {agent_, source};
   }
 
-  // A DIST_AGENT_REVOKED for each request of this agent that is revoked from now on.
+  // Yields a DIST_AGENT_REVOKED for each of this agent's requests that is revoked from now on.
   [[nodiscard]] Source revocations() const {
     dist_agent_source_t* source = nullptr;
     internal::check(dist_agent_watch_revocations(handle(), &source));
     return {agent_, source};
   }
 
-  // Submits a job for each payload, and calls `on_done(Done)` once for each, as they end. It reads
-  // the range only as far as the window has room. After an Error the submitted jobs still run.
-  // If results were dropped unread, it does all other jobs, and then throws DIST_AGENT_FULL.
+  // Submits a job for each payload, and calls `on_done(Done)` once for each job as it ends. It
+  // reads the range only as fast as the window allows. After an Error, the submitted jobs still
+  // run. If results were dropped unread, it finishes all other jobs, and then throws
+  // DIST_AGENT_FULL.
   template <typename Range, typename OnDone>
   void map(std::string_view queue, Range&& payloads, OnDone on_done,
            const MapOptions& options = {}) const {
@@ -907,13 +916,13 @@ class Agent {
   }
 
   Topic topic(std::string_view topic_name) const { return {agent_, topic_name}; }
-  // Also declares what it keeps.
+  // Declares the topic with those settings, and returns it.
   Topic topic(std::string_view topic_name, const Keep& keep,
               Duration timeout = kDefaultTimeout) const {
     declare(DIST_AGENT_TOPIC, topic_name, keep, timeout);
     return topic(topic_name);
   }
-  // Makes a stream, or changes some settings.
+  // Creates a stream, or changes its settings.
   void declare(dist_agent_stream_t kind, std::string_view stream, const Keep& keep = {},
                Duration timeout = kDefaultTimeout) const {
     const auto age_ms = internal::to_ms(keep.age_max);  // -1 is DIST_AGENT_NO_AGE
@@ -923,7 +932,7 @@ class Agent {
     internal::check(dist_agent_declare(handle(), kind, internal::Name(stream).get(), &limits,
                                        internal::to_ms(timeout)));
   }
-  // Removes a stream with all that it keeps.
+  // Removes a stream and all its entries.
   void remove(dist_agent_stream_t kind, std::string_view stream,
               Duration timeout = kDefaultTimeout) const {
     internal::check(dist_agent_remove(handle(), kind, internal::Name(stream).get(), nullptr,
@@ -944,7 +953,8 @@ class Agent {
     return found.take();
   }
 
-  // First who serves the name, then who comes and goes. An empty name: all agents.
+  // Yields the agents that serve the name, and then reports agents as they come and go. An empty
+  // name selects all agents.
   [[nodiscard]] Source presence(std::string_view service = {},
                                 Duration timeout = kDefaultTimeout) const {
     dist_agent_source_t* source = nullptr;
@@ -952,7 +962,7 @@ class Agent {
                                         internal::to_ms(timeout), &source));
     return {agent_, source};
   }
-  // By name.
+  // Returns all agents, ordered by name.
   std::vector<AgentInfo> agents(Duration timeout = kDefaultTimeout) const {
     internal::Collector<AgentInfo> found;
     const auto visit = [](void* context, const char* agent, raft_node_id_t node,
@@ -968,7 +978,7 @@ class Agent {
     return all;
   }
 
-  // Waits until the agent holds the name.
+  // Waits until the agent is the leader for that name.
   Term lead(std::string_view role, Duration timeout = kForever) const {
     dist_agent_term_t* term = nullptr;
     internal::check(

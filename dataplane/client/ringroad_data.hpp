@@ -1,4 +1,4 @@
-// Bytes and times, as all of Ringroad's C++20 headers take them.
+// The types for bytes and times that all of Ringroad's C++20 headers share.
 #ifndef RINGROAD_DATA_HPP
 #define RINGROAD_DATA_HPP
 
@@ -22,7 +22,7 @@ using Time = std::chrono::sys_time<std::chrono::nanoseconds>;
 inline constexpr Duration kForever = Duration::max();
 inline constexpr Duration kDefaultTimeout = std::chrono::seconds(10);
 
-// Bytes to send: a view of a text, or of a contiguous range of bytes. It owns nothing.
+// A view of bytes to send, made from a string or a contiguous range of bytes. It does not own them.
 class Data {
  public:
   Data() = default;
@@ -42,15 +42,16 @@ class Data {
   std::string_view text_;
 };
 
-// The bytes of a value, as this machine lays it out. A service's state must have no padding, since
-// its replicas compare their bytes.
+// Views the bytes of a value, in this machine's layout. A replicated service must not save a type
+// that has padding, because its replicas compare their snapshots byte for byte.
 template <typename T>
   requires std::is_trivially_copyable_v<T>
 std::span<const std::byte> to_bytes(const T& value) {
   return std::as_bytes(std::span(&value, 1));
 }
 
-// A copy of such a value. Nothing: the size is wrong. The bytes need not be aligned.
+// Copies a value out of its bytes, which need not be aligned. Returns std::nullopt if the size is
+// wrong.
 template <typename T>
   requires std::is_trivially_copyable_v<T>
 std::optional<T> from_bytes(std::span<const std::byte> bytes) {

@@ -14,10 +14,12 @@
 
 namespace ringroad::inline agents_v1 {
 
-// Runs until it ends. A process can start only one, once.
+// Runs a node until the object is destroyed. A process can start only one, and only once. The
+// constructor throws NetError.
 class EmbeddedNode {
  public:
-  // The node's threads call `log`, one at a time. It must not throw. Empty: standard error.
+  // The node's threads call `log`, one at a time, and it must not throw. If it is empty, the node
+  // logs to standard error.
   explicit EmbeddedNode(std::string config_file, std::function<void(std::string_view)> log = {})
       : config_file_(std::move(config_file)), log_(std::move(log)) {
     dist_embedded_t* node = nullptr;
@@ -27,7 +29,8 @@ class EmbeddedNode {
   EmbeddedNode(const EmbeddedNode&) = delete;
   EmbeddedNode& operator=(const EmbeddedNode&) = delete;
 
-  // For a Node, Keys, Replica or Client. It points into this object.
+  // The options with which a Node, Keys, Replica or Client attaches to this node. They point into
+  // this object.
   NodeOptions options() const noexcept {
     NodeOptions options{};
     options.config_file = config_file_.c_str();

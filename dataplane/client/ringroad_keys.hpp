@@ -1,13 +1,13 @@
-// The replicated keys in C++20. dist_registry.h has the contract of each call, and
+// The registry's keys in C++20. dist_registry.h has the contract of each call, and
 // ringroad_writes.hpp has writes that do not block.
 //
 //   ringroad::Keys keys;
 //   keys.put("greeting", "hello");
 //   if (const auto item = keys.get("greeting")) std::cout << item->text();
 //
-// Each call blocks for a round through the cluster. A missing key or a failed comparison is a
-// result, and all other failures throw RegistryError. Views are valid until the next call, so one
-// thread at a time may use a Keys.
+// Each call blocks until the cluster has answered. A missing key or a failed comparison is an
+// ordinary result, and all other failures throw RegistryError. The constructor throws NetError. A
+// KeyView is valid until the next call, so only one thread at a time may use a Keys.
 #ifndef RINGROAD_KEYS_HPP
 #define RINGROAD_KEYS_HPP
 
@@ -70,18 +70,19 @@ class KeyView {
 
 class Keys {
  public:
-  // `timeout` is that of each call.
+  // `timeout` applies to each call.
   explicit Keys(const NodeOptions& options = {}, Duration timeout = kDefaultTimeout)
       : registry_(internal::open_registry(options)), timeout_ms_(internal::to_short_ms(timeout)) {}
 
-  // Returns the revision.
+  // Writes a key, and returns the registry's new revision.
   std::uint64_t put(Data key, Data value, std::uint64_t lease = 0) {
     dist_registry_result_t result{};
     check(dist_registry_put(handle(), key.data(), key.size(), value.data(), value.size(), lease,
                             timeout_ms_, &result));
     return result.revision;
   }
-  // Only if the key was last modified at that revision, or for 0 is absent. False: it was not.
+  // Writes a key only if it was last modified at that revision, and returns whether it wrote. If
+  // `modified` is 0, the key must not exist.
   [[nodiscard]] bool put_if(Data key, std::uint64_t modified, Data value, std::uint64_t lease = 0) {
     const dist_registry_compare_t compare{
         modified == 0 ? DIST_REGISTRY_IF_ABSENT : DIST_REGISTRY_IF_REVISION, modified, nullptr, 0};
@@ -97,14 +98,14 @@ class Keys {
         dist_registry_get(handle(), key.data(), key.size(), consistency, timeout_ms_, &item);
     return is_done(error, DIST_REGISTRY_NOT_FOUND) ? std::optional(KeyView(item)) : std::nullopt;
   }
-  // False: it was not there.
+  // Deletes a key, and returns whether it existed.
   bool erase(Data key) {
     return is_done(dist_registry_delete(handle(), key.data(), key.size(), timeout_ms_, nullptr),
                    DIST_REGISTRY_NOT_FOUND);
   }
 
-  // Calls `visit` with a KeyView of each key that has the prefix, as of one revision, which it
-  // returns. `visit` must not use this object.
+  // Calls `visit` with a KeyView of each key that has the prefix. All keys are read at one
+  // revision, which is returned. `visit` must not use this object.
   template <typename Visit>
   std::uint64_t for_each(std::string_view prefix, Visit&& visit) {
     const std::string end = end_of(prefix);
@@ -124,8 +125,9 @@ class Keys {
     return dist_registry_revision(handle());
   }
 
-  // Waits for changes of the keys with that prefix, and calls `visit` with the type and the KeyView
-  // of each. `watch` starts with the revision to begin at, or empty. Returns how many there were.
+  // Waits for changes to the keys with that prefix, and calls `visit` with the event type and the
+  // KeyView of each. Returns the number of events. Pass the same `watch` to each call. Set its
+  // `next_revision` at first, or leave that 0 to watch from now on.
   template <typename Visit>
   std::size_t watch(std::string_view prefix, dist_registry_watch_t& watch, Duration timeout,
                     Visit&& visit) {
@@ -138,27 +140,27 @@ class Keys {
     return watch.count;
   }
 
-  // A lease that the library renews until it is revoked or this object ends.
+  // Creates a lease, which the library renews until it is revoked or this object is destroyed.
   std::uint64_t hold_lease(Duration time_to_live) {
     std::uint64_t lease = 0;
     check(dist_registry_lease_hold(handle(), internal::to_short_ms(time_to_live), timeout_ms_,
                                    &lease));
     return lease;
   }
-  // Its keys go with it. False: it had ended.
+  // Ends a lease, and deletes its keys. Returns false if it had already ended.
   bool revoke(std::uint64_t lease) {
     return is_done(dist_registry_lease_revoke(handle(), lease, timeout_ms_, nullptr),
                    DIST_REGISTRY_LEASE_UNKNOWN);
   }
 
-  // For the other functions of dist_registry.h. This object owns it.
+  // The C handle, for the other functions of dist_registry.h. This object owns it.
   dist_registry_t* handle() const noexcept { return registry_.get(); }
 
  private:
   static constexpr std::uint32_t kItemsAtOnce = 1024;
   static constexpr std::size_t kKeyBytesMax = 1024;
 
-  // The first key behind all with that prefix. Empty: there is none.
+  // The first key after all keys with that prefix, or an empty string if there is none.
   static std::string end_of(std::string_view prefix) {
     std::string end(prefix.substr(0, prefix.find_last_not_of('\xff') + 1));
     if (!end.empty()) end.back() = static_cast<char>(end.back() + 1);

@@ -16,7 +16,7 @@ struct Destination {
   raft_node_id_t node = 0;  // or DIST_NET_BROADCAST, or load_balancer_service()
   std::uint32_t type = 0;
   std::uint32_t priority = DIST_NET_PRIORITY_NORMAL;
-  std::optional<std::uint64_t> token = {};  // asks for the outcome, which then has this token
+  std::optional<std::uint64_t> token = {};  // requests the outcome, which returns this token
 
   dist_net_outgoing_t with(Data data) const noexcept {
     return {
@@ -25,7 +25,7 @@ struct Destination {
   }
 };
 
-// A view of a message, valid while the function that got it runs.
+// A view of a received message. It is valid only during the callback that receives it.
 class Received {
  public:
   explicit Received(const dist_net_message_t& message) noexcept : message_(&message) {}
@@ -42,8 +42,8 @@ class Received {
   const dist_net_message_t* message_;
 };
 
-// Memory for a message that is written in place. It is abandoned unless it is committed. It must
-// end before its Node does, and before a reconnect().
+// A buffer in which to write a message without a copy. The destructor frees it unless it was
+// committed. Destroy it before its Node, and before a reconnect().
 class Claim {
  public:
   Claim(dist_net_context_t* context, dist_net_claim_t claim) noexcept
@@ -59,11 +59,12 @@ class Claim {
     if (claim_.data != nullptr) dist_net_abandon(context_, &claim_);
   }
 
-  // Empty once it is committed.
+  // The buffer. It is empty after a successful commit().
   std::span<std::byte> bytes() const noexcept {
     return {static_cast<std::byte*>(claim_.data), claim_.size};
   }
-  // Sends the first `size` bytes, or all. After an error it stays claimed.
+  // Sends the first `size` bytes, by default all of them. After an error, the Claim still owns the
+  // buffer.
   [[nodiscard]] Status commit(const Destination& to, std::size_t size = SIZE_MAX) noexcept {
     dist_net_outgoing_t message = to.with({});
     message.size = size == SIZE_MAX ? claim_.size : size;
@@ -75,7 +76,9 @@ class Claim {
   dist_net_claim_t claim_;
 };
 
-// An attachment to a node.
+// An attachment to a node. The constructor, info(), bind() and unbind() throw NetError. Any thread
+// may send, but only one at a time may call receive() and wait(). The destructor waits for messages
+// in flight, like dist_net_close().
 class Node {
  public:
   static constexpr std::size_t kBurst = 64;
@@ -107,12 +110,13 @@ class Node {
     dist_net_outgoing_t message = to.with(data);
     return sent(dist_net_send(handle(), &message, 1), 1);
   }
-  // Waits for room and for the link.
+  // Sends a copy, and waits up to `timeout` for buffer space and for the link.
   [[nodiscard]] Status send(const Destination& to, Data data, Timeout timeout) noexcept {
     dist_net_outgoing_t message = to.with(data);
     return sent(dist_net_send_within(handle(), &message, 1, timeout.microseconds()), 1);
   }
-  // Messages from Destination::with(). The value counts the accepted ones, also after an error.
+  // Sends messages that Destination::with() has built. The value is the number of accepted
+  // messages, even after an error.
   Result<std::size_t> send(std::span<dist_net_outgoing_t> messages) noexcept {
     return sent(dist_net_send(handle(), messages.data(), count_of(messages)), messages.size());
   }
@@ -121,7 +125,7 @@ class Node {
     const Status status = dist_net_claim(handle(), size, &claim);
     return {status, Claim(handle(), status ? claim : dist_net_claim_t{})};
   }
-  // Returns the filled part of `reports`.
+  // Collects outcomes without blocking, and returns the part of `reports` that it has filled.
   Result<std::span<dist_net_outcome_report_t>> poll_outcomes(
       std::span<dist_net_outcome_report_t> reports) noexcept {
     const auto count =
@@ -129,8 +133,9 @@ class Node {
     return {count, reports.first(*count)};
   }
 
-  // Calls `on_message` for up to kBurst messages that are there, and returns their number. If it
-  // throws, the messages behind that one come with the next call.
+  // Calls `on_message` for up to kBurst messages that have arrived, releases them, and returns
+  // their number. Never blocks. If `on_message` throws, the next call delivers the remaining
+  // messages.
   template <typename OnMessage>
   Result<std::size_t> receive(OnMessage&& on_message) {
     Burst& burst = *burst_;
@@ -145,19 +150,20 @@ class Node {
     while (burst.next < burst.count) on_message(Received(burst.messages[burst.next++]));
     return {{}, burst.count - releaser.first};
   }
-  // How many messages of live types have skipped this node's program so far.
+  // The number of messages of DIST_NET_BIND_LIVE types that this attachment has missed so far.
   std::uint64_t missed() const noexcept {
     std::uint64_t count = 0;
     (void)dist_net_get_missed(handle(), &count);
     return count;
   }
-  // For a message, an outcome, room or a link. DIST_NET_TIMEOUT: nothing has happened.
+  // Waits for a message, an outcome, free space or a change of a link. Returns DIST_NET_TIMEOUT if
+  // nothing has happened.
   Status wait(Timeout timeout = kForever) noexcept {
     return burst_->next < burst_->count ? Status()
                                         : dist_net_wait(handle(), timeout.microseconds());
   }
 
-  // For the other functions of dist_net.h, such as those for an event loop. The Node owns it.
+  // The C handle, for the other functions of dist_net.h. The Node owns it.
   dist_net_context_t* handle() const noexcept { return context_.get(); }
 
  private:

@@ -1,6 +1,6 @@
-// Topics, queues and inboxes on a hot path: posts that never wait, and reads in batches. These
-// calls return the error of the C function that they wrap. dist_agent_last_error() has its text.
-// Each object is for one thread.
+// Topics, queues and inboxes for a hot path: writes that never block, and reads in batches. These
+// calls return the error code of the C function that they wrap, and dist_agent_last_error()
+// describes it. Only one thread at a time may use each object.
 #ifndef RINGROAD_POSTS_HPP
 #define RINGROAD_POSTS_HPP
 
@@ -11,10 +11,11 @@
 
 namespace ringroad::inline agents_v1 {
 
-// Posts into one stream, in order. A topic must be declared. See dist_agent_post().
+// Writes to one stream in order, without blocking. A topic must have been declared. See
+// dist_agent_post().
 class Poster {
  public:
-  // A post that is not stored after `patience` fails. Throws Error.
+  // A post fails if it is not stored within `patience`. The constructor throws Error.
   Poster(const Agent& agent, std::string name, dist_agent_stream_t kind = DIST_AGENT_TOPIC,
          Duration patience = kDefaultTimeout)
       : agent_(agent.handle()),
@@ -22,7 +23,7 @@ class Poster {
         kind_(kind),
         receipts_(agent.shared_handle(), open_receipts(agent_, patience)) {}
 
-  // Copies the data. DIST_AGENT_FULL: read receipts, and try again.
+  // Copies the data. After DIST_AGENT_FULL, read some receipts and try again.
   [[nodiscard]] dist_agent_error_t post(Data data, std::uint64_t token = 0) const noexcept {
     dist_agent_post_t one{};
     one.kind = kind_;
@@ -32,7 +33,8 @@ class Poster {
     std::size_t taken = 0;
     return dist_agent_post(agent_, &one, 1, receipts_.handle(), &taken);
   }
-  // One for each post. Its `id` is the token, and it has a position or an error.
+  // Yields one receipt for each post. Its `id` is the post's token, and it has a position or an
+  // error.
   const Source& receipts() const noexcept { return receipts_; }
 
  private:
@@ -49,8 +51,8 @@ class Poster {
   Source receipts_;
 };
 
-// Up to 256 messages of a source, which must outlive it. It holds them until the next read() or its
-// end, and events then count as read.
+// Holds up to 256 messages of a source, which must outlive it. The next read() or the destructor
+// releases them, and events then count as read.
 class MessageBatch {
  public:
   explicit MessageBatch(const Source& source) noexcept : source_(source.handle()) {}
@@ -58,7 +60,8 @@ class MessageBatch {
   MessageBatch(const MessageBatch&) = delete;
   MessageBatch& operator=(const MessageBatch&) = delete;
 
-  // Waits only for the first message. DIST_AGENT_TIMEOUT: none came, and the batch is empty.
+  // Replaces the batch, and waits only for the first message. After DIST_AGENT_TIMEOUT, the batch
+  // is empty.
   [[nodiscard]] dist_agent_error_t read(Duration timeout = Duration::zero()) noexcept {
     release();
     return dist_agent_next_many(source_, internal::to_ms(timeout), messages_.data(),

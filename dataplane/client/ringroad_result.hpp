@@ -11,12 +11,12 @@
 
 namespace ringroad::inline agents_v1 {
 
-// Which node to attach to. Empty: the only one on this machine.
+// Selects the node to attach to. Empty options select the only node on this machine.
 using NodeOptions = dist_net_options_t;
 
 class NetError : public std::runtime_error {
  public:
-  // With the text of this thread's last error.
+  // Takes its text from this thread's last error.
   explicit NetError(dist_net_error_t code) : NetError(code, dist_net_last_error()) {}
   NetError(dist_net_error_t code, const char* text) : std::runtime_error(text), code_(code) {}
 
@@ -26,6 +26,7 @@ class NetError : public std::runtime_error {
   dist_net_error_t code_;
 };
 
+// Success or an error code. It converts to true on success.
 class Status {
  public:
   Status(dist_net_error_t code = DIST_NET_SUCCESS) noexcept : code_(code) {}
@@ -33,9 +34,9 @@ class Status {
   explicit operator bool() const noexcept { return code_ == DIST_NET_SUCCESS; }
   dist_net_error_t code() const noexcept { return code_; }
   bool would_block() const noexcept { return code_ == DIST_NET_WOULD_BLOCK; }
-  // The cause and the fix. Valid until this thread's next error.
+  // Describes the cause and the fix. The text is valid until this thread's next error.
   const char* text() const noexcept { return *this ? "" : dist_net_last_error(); }
-  // Call it before this thread's next error.
+  // Throws NetError on failure. Call it before this thread's next error replaces the text.
   void check() const {
     if (!*this) throw NetError(code_);
   }
@@ -44,17 +45,18 @@ class Status {
   dist_net_error_t code_;
 };
 
-// A value, or why there is none.
+// A Status together with a value.
 template <typename T>
 class [[nodiscard]] Result : public Status {
  public:
   Result(Status status, T value) noexcept : Status(status), value_(std::move(value)) {}
 
-  // After an error, the value is zero or empty.
+  // These do not check the status. After an error, the value is zero or empty, unless the function
+  // says otherwise.
   T& operator*() noexcept { return value_; }
   const T& operator*() const noexcept { return value_; }
   T* operator->() noexcept { return &value_; }
-  // As check(), and then gives the value away.
+  // Throws like check(), or else moves the value out.
   T value() {
     check();
     return std::move(value_);
@@ -64,7 +66,7 @@ class [[nodiscard]] Result : public Status {
   T value_;
 };
 
-// A timeout in any unit. A negative one counts as zero, and kForever never ends.
+// A timeout in any std::chrono unit. A negative one counts as zero, and kForever never expires.
 class Timeout {
  public:
   template <typename Count, typename Period>
@@ -74,7 +76,7 @@ class Timeout {
                           ? -1
                           : std::chrono::ceil<std::chrono::microseconds>(time).count()) {}
 
-  // As the C functions take it.
+  // The timeout for the C functions, where -1 means forever.
   constexpr std::int64_t microseconds() const noexcept { return microseconds_; }
 
  private:
@@ -93,7 +95,7 @@ struct Freer {
 template <typename T, auto kFree>
 using Owned = std::unique_ptr<T, Freer<kFree>>;
 
-// Of a C function that returns a count or an error.
+// Converts the result of a C function that returns a count or a negative error.
 inline Result<std::size_t> counted(std::int32_t count) noexcept {
   if (count < 0) return {static_cast<dist_net_error_t>(count), 0};
   return {{}, static_cast<std::size_t>(count)};

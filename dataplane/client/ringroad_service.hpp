@@ -1,7 +1,8 @@
 // Replicated services in C++20. dist_service.h has the contract of each call, and the manual's
 // services.md builds an example.
 //
-// A Replica or Client belongs to one thread at a time, and makes progress only in its calls.
+// Only one thread at a time may use a Replica or a Client, and it makes progress only during calls.
+// Their constructors block until the service is ready, and throw NetError.
 #ifndef RINGROAD_SERVICE_HPP
 #define RINGROAD_SERVICE_HPP
 
@@ -15,7 +16,8 @@ namespace ringroad::inline agents_v1 {
 
 // ---- Replicas ----------------------------------------------------------------------------------
 
-// A command, a timer or a client's end. Valid while the function that got it runs.
+// A command, an expired timer, or the end of a client. It is valid only during the callback that
+// receives it.
 class Entry {
  public:
   explicit Entry(const dist_service_entry_t& entry) noexcept : entry_(&entry) {}
@@ -28,19 +30,20 @@ class Entry {
   Time time() const noexcept { return Time(std::chrono::nanoseconds(entry_->time_ns)); }
   std::uint64_t client() const noexcept { return entry_->client; }
   std::string_view client_name() const noexcept { return entry_->client_name; }
-  // Of the client's command, or the timer's id.
+  // The number of the client's command, or the timer's id.
   std::uint64_t number() const noexcept { return entry_->number; }
 
  private:
   const dist_service_entry_t* entry_;
 };
 
-// What an entry may cause. If reply() or publish() fails, the client gets that error as its reply.
+// Lets a callback reply, publish events and set timers. If reply() or publish() fails, the client
+// gets that error in place of a reply.
 class Context {
  public:
   explicit Context(dist_service_replica_t* replica) noexcept : replica_(replica) {}
 
-  // Adds to the command's reply.
+  // Appends to the reply to the current command. Call it only from apply().
   Status reply(Data data) noexcept {
     return dist_service_reply(replica_, data.data(), data.size());
   }
@@ -56,6 +59,7 @@ class Context {
   dist_service_replica_t* replica_;
 };
 
+// Appends to a snapshot during save(). Its calls may block, and throw NetError.
 class SnapshotWriter {
  public:
   explicit SnapshotWriter(dist_service_replica_t* replica) noexcept : replica_(replica) {}
@@ -70,15 +74,16 @@ class SnapshotWriter {
   dist_service_replica_t* replica_;
 };
 
-// Let its exceptions leave load(). If the snapshot was only out of reach, load() is called again.
+// Reads a snapshot during load(). Do not catch its exceptions: if the snapshot was only
+// unavailable, load() is called again.
 class SnapshotReader {
  public:
   SnapshotReader(dist_service_replica_t* replica, std::uint32_t version) noexcept
       : replica_(replica), version_(version) {}
 
-  // Of the replica that saved it.
+  // The ReplicaOptions::version of the replica that saved the snapshot.
   std::uint32_t version() const noexcept { return version_; }
-  // Fills all of `to`.
+  // Fills all of `to`, or throws NetError.
   void read(std::span<std::byte> to) {
     if (dist_service_read(replica_, to.data(), to.size()) != to.size())
       throw NetError(DIST_NET_BAD_SNAPSHOT, "load reads more than save has written");
@@ -95,7 +100,8 @@ class SnapshotReader {
   std::uint32_t version_;
 };
 
-// The functions must be deterministic. An exception ends the replica, and leaves its poll().
+// Your service. Its functions must be deterministic, and run in the thread that calls
+// Replica::poll(). An exception ends the replica, and poll() rethrows it.
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
@@ -103,24 +109,24 @@ class StateMachine {
   virtual void apply(const Entry& command, Context& context) = 0;
   virtual void on_timer(const Entry& /*timer*/, Context& /*context*/) {}
   virtual void on_client_end(const Entry& /*end*/, Context& /*context*/) {}
-  // Writes the same bytes for the same state.
+  // Writes the whole state. Equal states must give equal bytes.
   virtual void save(SnapshotWriter& snapshot) const = 0;
-  // Replaces the whole state, whatever it is.
+  // Replaces the whole state, which need not be empty.
   virtual void load(SnapshotReader& snapshot) = 0;
 };
 
-// As in dist_service_machine_t.
+// See dist_service_machine_t for `version`, `name` and `snapshot_every`.
 struct ReplicaOptions {
   NodeOptions node = {};
   std::uint32_t version = 0;
   std::string name = {};
   std::uint64_t snapshot_every = 0;
-  Duration timeout = kDefaultTimeout;  // to join, also for a node that is starting
+  Duration timeout = kDefaultTimeout;  // for joining, and for a node that is starting
 };
 
 class Replica {
  public:
-  // `machine` outlives it.
+  // `machine` must be in its initial state, and must outlive the Replica.
   Replica(const std::string& service, StateMachine& machine, const ReplicaOptions& options = {})
       : machine_(machine) {
     const dist_service_machine_t functions{this,
@@ -141,8 +147,9 @@ class Replica {
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
-  // Applies what has come, and waits for the first entry. Returns the number of batches. An error
-  // is final. It throws only what the machine's functions throw.
+  // Waits for an entry, and applies all that have arrived. Call it at least once a second. Returns
+  // the number of applied batches, or an error, which is final. It throws only what the machine's
+  // functions throw.
   Result<std::size_t> poll(Timeout timeout = std::chrono::milliseconds(100)) {
     const auto count = internal::counted(dist_service_poll(replica_.get(), timeout.microseconds()));
     if (thrown_) {
@@ -189,13 +196,13 @@ class Replica {
 
 // ---- Clients -----------------------------------------------------------------------------------
 
-// Its bytes are valid until the client's next poll().
+// The reply to one command. Its bytes are valid until the client's next poll().
 struct Reply : dist_service_reply_t {
   std::string_view text() const noexcept { return {static_cast<const char*>(data), size}; }
   std::span<const std::byte> bytes() const noexcept { return std::as_bytes(std::span(text())); }
 };
 
-// As for dist_service_connect().
+// See dist_service_connect() for `name` and `window`.
 struct ClientOptions {
   NodeOptions node = {};
   std::string name = {};
@@ -216,16 +223,17 @@ class Client {
     client_.reset(client);
   }
 
-  // Of the latest command. A named client continues behind those of its earlier runs.
+  // The number of the latest command. A named client continues the numbering of its earlier runs.
   std::uint64_t last_number() const noexcept { return dist_service_last_number(handle()); }
-  // Never blocks, and returns the command's number. would_block(): poll first.
+  // Copies the command, and returns its number. Never blocks. If the result's would_block() is
+  // true, poll for replies and try again.
   Result<std::uint64_t> submit(Data command) noexcept {
     std::uint64_t number = 0;
     const Status status = dist_service_submit(handle(), command.data(), command.size(), &number);
     return {status, number};
   }
-  // Waits for a reply, and calls `on_reply` with each that is there, in the order of the commands.
-  // Returns their number. If it throws, the replies behind that one come with the next call.
+  // Waits for a reply, and calls `on_reply` with each available one, in the order of the commands.
+  // Returns their number. If `on_reply` throws, the next call delivers the remaining replies.
   template <typename OnReply>
   Result<std::size_t> poll(OnReply&& on_reply, Timeout timeout = Duration::zero()) {
     auto count = internal::counted(dist_service_poll_replies(
@@ -241,7 +249,7 @@ class Client {
     return count;
   }
 
-  // For the functions of dist_service.h for an event loop. The Client owns it.
+  // The C handle, for the event loop functions of dist_service.h. The Client owns it.
   dist_service_client_t* handle() const noexcept { return client_.get(); }
 
  private:

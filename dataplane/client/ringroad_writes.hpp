@@ -13,14 +13,16 @@
 
 namespace ringroad::inline agents_v1 {
 
-// A write's own failure is in its report. All other failures throw NetError or RegistryError.
+// Starts writes without waiting for them. poll() reports each write's success or failure. All other
+// failures throw NetError or RegistryError.
 class Writer {
  public:
-  // As dist_registry_open().
+  // The options are those of dist_registry_open().
   explicit Writer(const dist_net_options_t& options)
       : registry_(internal::open_registry(options)) {}
 
-  // Both return the write's token, counted from 1. Nothing: too many are unreported, so poll first.
+  // put() and propose() copy their data, and return the write's token, counted from 1. They return
+  // std::nullopt if the window is full, so poll and try again.
   [[nodiscard]] std::optional<std::uint64_t> put(Data key, Data value,
                                                  Duration timeout = kDefaultTimeout,
                                                  std::uint64_t lease = 0) {
@@ -34,12 +36,13 @@ class Writer {
                                                 internal::to_short_ms(timeout), next_token_));
   }
 
-  // As dist_registry_set_window().
+  // See dist_registry_set_window().
   void set_window(std::uint32_t writes_max, std::size_t bytes_max = SIZE_MAX) {
     check(dist_registry_set_window(handle(), writes_max, bytes_max));
   }
 
-  // The token of the last write that was stored, as dist_registry_last_stored(). 0: none was.
+  // Returns the token of the last stored write, or 0 if none was stored. See
+  // dist_registry_last_stored().
   std::uint64_t last_stored(Duration timeout = kDefaultTimeout) {
     std::uint64_t token = 0;
     const auto error = dist_registry_last_stored(handle(), internal::to_short_ms(timeout), &token);
@@ -47,7 +50,8 @@ class Writer {
     return token;
   }
 
-  // The writes that have ended; valid until the next poll(). Waits for one if any is in flight.
+  // Returns the writes that have finished. The span is valid until the next poll(). If any write is
+  // in flight, it waits up to `wait` for the first one.
   std::span<const dist_registry_write_t> poll(Duration wait = kForever) {
     std::uint32_t count = DIST_REGISTRY_WRITES_MAX;
     ended_.resize(count);
@@ -55,7 +59,7 @@ class Writer {
     return {ended_.data(), count};
   }
 
-  // For the blocking functions of dist_registry.h. The Writer owns it.
+  // The C handle, for the blocking functions of dist_registry.h. The Writer owns it.
   dist_registry_t* handle() const { return registry_.get(); }
 
  private:

@@ -1,19 +1,20 @@
-/* Which services run in the cluster, where they are, and how to reach them.
+/* Ringroad's C API for service discovery: which services run in the cluster, and how to reach them.
  *
- * A program registers its service with its node. Within about a second all nodes know it, until the
- * program deregisters it or ends: then it is gone within 5 s. Nobody has to renew anything. A
- * drained node keeps its services. While a node's control process is away, its services end too.
- * They come back with it. A program that had bound a message type has 5 s for dist_net_reconnect()
- * after a restart of the dataplane. Else its services are gone until it has called that.
+ * A program registers its service with its node, and all nodes know of it within about a second.
+ * The program need not renew it. The service disappears within 5 s after the program deregisters it
+ * or exits. A drained node keeps its services. While a node's control process is down, that node's
+ * services are unlisted too. If the dataplane restarts, a program that had bound a message type has
+ * 5 s to call dist_net_reconnect(). Otherwise its services are unlisted until it does.
  *
- * A lookup reads a copy in shared memory, in the caller's thread: without a message, a lock or a
- * system call. The node's control process keeps the copy from the registry that the cluster agrees
- * on. On a side of the network without a majority, lookups return the last known services, marked
- * stale.
+ * A lookup reads a copy in shared memory, in the caller's thread, and needs no message, lock or
+ * system call. The control process updates that copy from the registry. On a node that cannot reach
+ * a majority, lookups return the last known services, and mark them as stale.
  *
- * Functions that return int return 0, or an error as a dist_net_error_t; dist_net_last_error() has
- * its text. Any thread may call any function. Registering and deregistering BLOCK, up to 10 s. The
- * user has to be in /control/group of the node's configuration for that. */
+ * Errors. Functions that return int return 0 or a dist_net_error_t, which dist_net_last_error()
+ * describes.
+ *
+ * Threads. Any thread may call any function. Registering and deregistering BLOCK for up to 10 s,
+ * and require the user to be in the node's /control/group. */
 #ifndef RINGROAD_SERVICE_DISCOVERY_H
 #define RINGROAD_SERVICE_DISCOVERY_H
 
@@ -29,18 +30,18 @@ extern "C" {
 #define SERVICE_DISCOVERY_ENDPOINTS_MAX 16
 #define SERVICE_DISCOVERY_METADATA_MAX 4096 /* bytes */
 
-/* Where else a service listens, such as for HTTP. Messages need no endpoint. */
+/* Another address at which a service listens, such as for HTTP. Messages need no endpoint. */
 typedef struct {
   char address[64]; /* an address or a name, without blanks */
   uint16_t port;
 } network_endpoint_t;
 
-/* Finds the copy of a node on this machine. DIST_NET_ANY_NODE: of the node that dist_net_init()
- * named, or else of the only one here. `bind_interface` may be NULL and is not used: the node owns
- * its ports. Once it has returned 0, further calls do nothing.
- *   DIST_NET_ALREADY_STARTED  this process has the copy of another node
- *   DIST_NET_UNAVAILABLE   no control process runs there, or the node takes no part in consensus
- *   DIST_NET_CONFIGURATION it is another node's copy */
+/* Maps the copy of a node on this machine. DIST_NET_ANY_NODE selects the node that was given to
+ * dist_net_init(), or else the machine's only node. `bind_interface` is ignored, and may be NULL.
+ * After one success, further calls do nothing.
+ *   DIST_NET_ALREADY_STARTED  This process already uses another node's copy.
+ *   DIST_NET_UNAVAILABLE      No control process is running, or the node is not a member.
+ *   DIST_NET_CONFIGURATION    The copy belongs to another node. */
 DIST_NET_API int service_discovery_init(raft_node_id_t local_node_id, const char* bind_interface);
 
 /* Registers a service of this program, or changes one that it has registered.
@@ -59,23 +60,24 @@ DIST_NET_API int service_discovery_register_service(const char* service_type,
                                                     const char* service_name,
                                                     const network_endpoint_t* endpoints,
                                                     uint32_t endpoint_count, const char* metadata);
-/* DIST_NET_NO_SUCH_PROGRAM: this program has not registered it. */
+/* Removes a service. Returns DIST_NET_NO_SUCH_PROGRAM if this program has not registered it. */
 DIST_NET_API int service_discovery_deregister_service(const char* service_type,
                                                       const char* service_name);
 
-/* Each service has a message type that no other service of the cluster has, for as long as it is
- * registered. Bind it with dist_net_bind(). These types are from here on, one for each service:
- * don't choose one of them for anything else. load_balancer.h chooses among the services of one
- * type, and gives a message the type of the chosen one. */
+/* While it is registered, each service has a message type that is unique in the cluster. Bind it
+ * with dist_net_bind(). These types begin at the value below, so do not use them for anything else.
+ * load_balancer.h can choose among the services of one type, and gives a message the chosen one's
+ * message type. */
 #define SERVICE_DISCOVERY_TYPE_FIRST 0xfff00000u
-/* That of a service on this node. 0: it is not registered. */
+/* Returns the message type of a service on this node, or 0 if it is not registered. */
 DIST_NET_API uint32_t service_discovery_get_message_type(const char* service_type,
                                                          const char* service_name);
 
-/* More than one node is lost to this one, or its side has no majority; as of the last second. */
+/* Returns whether this node has lost more than one other node, or cannot reach a majority. The
+ * answer is up to a second old. */
 DIST_NET_API bool service_discovery_is_partitioned(void);
-/* A majority of the cluster has agreed with this node's copy within the last 3 s. False also if
- * service_discovery_init() was not called, or no control process runs. */
+/* Returns whether a majority has confirmed this node's copy within the last 3 s. Also returns false
+ * before service_discovery_init(), and while no control process is running. */
 DIST_NET_API bool service_discovery_has_quorum(void);
 
 /* ---- Looking up ------------------------------------------------------------------------------ */
@@ -101,7 +103,7 @@ typedef struct {
   network_endpoint_t endpoints[SERVICE_DISCOVERY_ENDPOINTS_MAX];
 } service_discovery_service_t;
 
-/* How far the copy can be trusted. */
+/* How fresh the copy is. */
 typedef struct {
   uint64_t age_ns; /* since a majority of the cluster agreed with it */
   bool is_stale;   /* that was more than 3 s ago: services may have come and gone */
@@ -112,14 +114,14 @@ typedef struct {
 DIST_NET_API int32_t service_discovery_lookup(const service_discovery_query_t* query,
                                               service_discovery_service_t* services, uint32_t count,
                                               service_discovery_copy_t* copy);
-/* Writes the metadata of a service that a lookup found, as far as there is room. Returns the length
- * of the whole text, as snprintf() does; 0 if the service is gone. */
+/* Writes a service's metadata to `text`, truncated to `size` bytes. Like snprintf(), it returns the
+ * length of the whole text, or 0 if the service no longer exists. */
 DIST_NET_API size_t service_discovery_get_metadata(const service_discovery_service_t* service,
                                                    char* text, size_t size);
 
-/* Waits until some service comes, goes or changes after the moment that `*version` stands for. Then
- * sets that to now, and the program looks up again. With 0 it returns at once. It may return
- * without a change. DIST_NET_TIMEOUT: there was none. */
+/* Waits until any service has appeared, gone or changed since `*version`, and then updates
+ * `*version`. Look the services up again afterwards. It returns at once if `*version` is 0, and may
+ * also return without a change. Returns DIST_NET_TIMEOUT if nothing changed in time. */
 DIST_NET_API int service_discovery_watch(uint64_t* version, uint32_t timeout_ms);
 
 /* The name of a result: "DIST_NET_SUCCESS", "DIST_NET_NAME_TAKEN". */

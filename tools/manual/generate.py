@@ -78,7 +78,7 @@ ADVICE = {
     "DIST_AGENT_NOT_LAST": (NO, "Read the new entries, then decide whether to write again."),
     "DIST_AGENT_NOT_FOUND": (NO, "Check the name with `ringroad topic list` or `ringroad queue "
                                  "list`."),
-    "DIST_AGENT_LOST": (NO, "Resign, then request leadership again."),
+    "DIST_AGENT_LOST": (NO, "Resign, then request leadership again. Release a revoked request."),
     "DIST_AGENT_UNAVAILABLE": (CARE, "Run `ringroad doctor` to find the cause."),
     "DIST_AGENT_UNSUPPORTED": (NO, "Use a Raft cluster; the Byzantine mode has no streams."),
     "DIST_AGENT_INTERRUPTED": (NO, "Close the agent."),
