@@ -247,7 +247,7 @@ def test_lanes_have_their_own_source_ports_unless_a_firewall_allows_only_one(sce
     harness.wait(are_separate, 20, "a port for each lane")
     network.drop("udp sport != 8801")
     assert network.used(pair, 2) == [{8801}, {8801}]
-    assert pair.link(1)["sessions_total"] == 1
+    assert pair.link(1)["sessions"] == 1
     pair.end()
 
     pair = Pair(scene, ROUTED, hosts, dataplane={"io_lcores": 2})
@@ -267,7 +267,7 @@ def test_a_lane_leaves_a_broken_path_also_when_it_connects(scene):
         (first,), = network.used(pair, 1)
         network.drop(f"udp sport {first}")
         assert network.used(pair, 1)[0] - {first}
-        assert pair.link(1)["sessions_total"] == 1
+        assert pair.link(1)["sessions"] == 1
         harness.wait(lambda: pair.count(1, "dist_link_source_port_changes_total"), 20, "the metric")
         pair.end()
         pair = Pair(scene, ROUTED, hosts, ports=ports)
