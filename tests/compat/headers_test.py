@@ -51,8 +51,8 @@ def compile_source(compiler: str, language: str, standard: str, source: str) -> 
     """Returns the compiler's errors."""
     command = [*compiler.split(), f"-std={standard}", *WARNINGS, "-fsyntax-only", "-x", language,
                "-I", os.path.join(TREE, "dataplane", "client"), "-"]
-    return subprocess.run(command, input=source, capture_output=True, text=True,
-                          check=False).stderr
+    done = subprocess.run(command, input=source, capture_output=True, text=True, check=False)
+    return done.stderr or (f"{compiler} exited with {done.returncode}" if done.returncode else "")
 
 
 def main(c_compiler: str, cxx_compiler: str) -> int:
