@@ -55,7 +55,8 @@ def routed_hosts(scene):
 class Pair:
     """Nodes 1 and 2, each with its control process and a receiver that checks every byte."""
 
-    def __init__(self, scene, addresses, hosts=None, prefix=(), ports=None, **changes):
+    def __init__(self, scene, addresses, hosts=None, prefix=(), ports=None, is_lossy=False,
+                 **changes):
         self.scene, self.configs, self.dataplanes = scene, {}, {}
         self.prefixes = {n: [*(hosts[n].prefix if hosts else []), *prefix] for n in addresses}
         if not os.path.exists(scene.path("tls")):
@@ -69,7 +70,10 @@ class Pair:
                 "ports": [(ports or {}).get(n, UDP)], **changes})
             self.start(n)
         self.controls = scene.controls(self.configs.values())
-        scene.ready(self.configs.values())
+        if is_lossy:  # then a node may count as degraded for ten seconds
+            harness.wait(lambda: all(self.link(n)["state"] == "up" for n in addresses), 30, "a link")
+        else:
+            scene.ready(self.configs.values())
 
     def start(self, n):
         self.dataplanes[n] = self.scene.dataplane(self.configs[n], self.prefixes[n])
@@ -270,7 +274,7 @@ def test_a_lane_leaves_a_broken_path_also_when_it_connects(scene):
         assert pair.link(1)["sessions"] == 1
         harness.wait(lambda: pair.count(1, "dist_link_source_port_changes_total"), 20, "the metric")
         pair.end()
-        pair = Pair(scene, ROUTED, hosts, ports=ports)
+        pair = Pair(scene, ROUTED, hosts, ports=ports, is_lossy=True)
         assert network.used(pair, 1)[0] - {first}
         pair.end()
 
