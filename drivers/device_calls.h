@@ -7,6 +7,8 @@
 
 #include <cstdint>
 
+#include "drivers/interface_counters.h"
+
 namespace ringroad {
 
 // Closes a device and takes it off its bus; `name` is the bus's.
@@ -41,6 +43,11 @@ struct DeviceCalls {
   decltype(&rte_eth_link_get_nowait) get_link = rte_eth_link_get_nowait;
   decltype(&rte_eth_stats_get) get_statistics = rte_eth_stats_get;
   decltype(&rte_eth_stats_reset) reset_statistics = rte_eth_stats_reset;
+  decltype(&rte_eth_dev_get_name_by_port) get_name = rte_eth_dev_get_name_by_port;
+  decltype(&rte_eth_dev_fw_version_get) get_firmware = rte_eth_dev_fw_version_get;
+  decltype(&rte_eth_xstats_get_names) get_counter_names = rte_eth_xstats_get_names;
+  decltype(&rte_eth_xstats_get) get_counters = rte_eth_xstats_get;
+  decltype(&read_interface_counters) get_interface_counters = read_interface_counters;
   decltype(&rte_eth_dev_callback_register) add_callback = rte_eth_dev_callback_register;
   decltype(&rte_eth_dev_callback_unregister) remove_callback = rte_eth_dev_callback_unregister;
   decltype(&rte_eth_dev_start) start = rte_eth_dev_start;

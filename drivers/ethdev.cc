@@ -27,13 +27,6 @@
 namespace ringroad {
 namespace {
 
-// DPDK's lists of devices and of their arguments are global and have no lock. Each port's mender
-// may change them, also while the next port is being made.
-std::unique_lock<std::recursive_mutex> lock_buses() {
-  static std::recursive_mutex mutex;
-  return std::unique_lock(mutex);
-}
-
 // The first of "net_null0", "net_null1", ... that no other device of this process has.
 std::string free_name(const std::string& driver) {
   for (unsigned n = 0;; ++n) {
@@ -111,6 +104,11 @@ std::atomic<bool>* watch_for_removal(const std::string& name) {
 }
 
 }  // namespace
+
+std::unique_lock<std::recursive_mutex> lock_buses() {
+  static std::recursive_mutex mutex;
+  return std::unique_lock(mutex);
+}
 
 std::string card_arguments(const std::string& address) {
   const auto lock = lock_buses();
@@ -213,7 +211,7 @@ Ethdev::~Ethdev() {
   if (is_attached_ && name_.starts_with("net_virtio_user")) await_alarms();
   const auto lock = lock_buses();
   if (is_attached_) (void)calls_.close(id_);
-  if (is_made_here_) rte_vdev_uninit(name_.c_str());
+  if (is_attached_ && is_made_here_) rte_vdev_uninit(name_.c_str());
 }
 
 void Ethdev::detach() {
@@ -224,6 +222,8 @@ void Ethdev::detach() {
 bool Ethdev::attach() {
   if (is_attached_) return true;
   if (monotonic_now() < next_probe_) return false;
+  // Another device may have taken its name meanwhile.
+  if (is_made_here_) name_ = free_name(name_.substr(0, name_.find_last_not_of("0123456789") + 1));
   if (const auto card = find_card(name_); card.ok() && card->address != name_) {
     name_ = card->address;  // so far, only its interface's name was known
     which_ = {.interface = card->interface, .index = card->port};

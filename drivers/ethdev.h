@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -12,6 +13,10 @@
 namespace ringroad {
 
 struct DeviceCalls;  // drivers/device_calls.h
+
+// DPDK's lists of devices and of their arguments are global and have no lock. Each port's mender
+// may change them, also while the next port is being made.
+std::unique_lock<std::recursive_mutex> lock_buses();
 
 // The driver arguments that EAL was given for a PCI address: "key=value,key=value".
 std::string card_arguments(const std::string& address);

@@ -19,6 +19,7 @@
 #include "drivers/device_calls.h"
 #include "drivers/kernel_interface.h"
 #include "drivers/rss.h"
+#include "drivers/xdp_port.h"
 
 namespace ringroad {
 namespace {
@@ -138,6 +139,11 @@ absl::Status EthdevPort::probe() {
     return failed("asking for capabilities", error, "choose another kind of port");
   }
   if (plan_.queues == 0) return failed("it has no queues", ENODEV, "choose another device");
+  if (options_.kind == "af_xdp") {
+    auto pool = make_xdp_pool(options_.interface, *options_.pool.of(0));
+    if (!pool.ok()) return pool.status();
+    xdp_pool_ = *std::move(pool);
+  }
   for (std::uint16_t i = 0; i < plan_.queues; ++i) queues_.emplace_back(i);
   capabilities_.kind = options_.kind;
   capabilities_.driver = info.driver_name;
@@ -245,8 +251,8 @@ absl::Status EthdevPort::set_up_queues() {
   }
   const auto socket = static_cast<unsigned>(calls.get_numa_node(device));
   for (std::uint16_t i = 0; i < plan_.queues; ++i) {
-    int error =
-        calls.set_up_receive(device, i, receive, socket, &plan_.receive, options_.pool.of(i));
+    rte_mempool* const pool = xdp_pool_ != nullptr ? xdp_pool_.get() : options_.pool.of(i);
+    int error = calls.set_up_receive(device, i, receive, socket, &plan_.receive, pool);
     if (error == 0) error = calls.set_up_transmit(device, i, transmit, socket, &plan_.transmit);
     if (error != 0) {
       return failed(
@@ -379,6 +385,7 @@ absl::Status EthdevPort::start() {
   if (!device_->is_attached() && !device_->attach()) {
     return failed("it was removed", ENODEV, "put it back, or choose another device");
   }
+  const auto buses = follows_interface() ? lock_buses() : decltype(lock_buses()){};
   const NewSocket xdp_socket(AF_XDP);
   absl::Status status = start_device();
   if (options_.kind == "af_xdp") options_.socket = xdp_socket.find();
@@ -389,7 +396,9 @@ absl::Status EthdevPort::start() {
   }
   if (!status.ok()) return status;
   started_ = are_queues_fixed_ = true;
-  status = open_queues();
+  status = prepare_interface();
+  if (status.ok()) status = open_queues();
+  if (status.ok() && follows_interface()) status = start_mender();
   if (status.ok() && options_.is_card) status = watch_card();
   if (!status.ok()) {
     stop();
@@ -417,12 +426,6 @@ absl::Status EthdevPort::start_mender() {
 }
 
 absl::Status EthdevPort::open_queues() {
-  if (!options_.interface.empty()) {
-    absl::Status status = set_interface_mtu(options_.interface, capabilities_.mtu);
-    if (!status.ok()) return status;
-    // The drivers don't ask for it. A tap gets all that the kernel sends.
-    if (options_.kind != "tap") multicast_ = let_multicast_in(options_.interface);
-  }
   for (EthdevQueue& queue : queues_) {
     if (options_.wants_interrupts || queue.had_interrupt()) {
       queue.watch_interrupt(device_->id(), is_masking_);
@@ -432,7 +435,8 @@ absl::Status EthdevPort::open_queues() {
                                .transmit_burst = plan_.transmit_burst,
                                .fills_udp_checksum = capabilities_.fills_udp_checksum,
                                .is_read_by_core = capabilities_.is_read_by_core,
-                               .has_vlan = options_.vlan.has_value()});
+                               .has_vlan = options_.vlan.has_value(),
+                               .copy_pool = xdp_pool_ != nullptr ? options_.pool.of(0) : nullptr});
     const int error = options_.kind == "tap" ? queue.watch_tap() : queue.watch(options_.socket);
     if (error != 0) {
       return failed("watching its queue", error,
@@ -471,7 +475,8 @@ std::uint32_t EthdevPort::service(Nanos now) {
   std::uint32_t events = events_.take();
   stall_ = is_time ? find_stall(now) : nullptr;
   if (stall_ != nullptr) events |= DeviceEvents::kReset;
-  if (device_->take_removal()) events |= DeviceEvents::kRemoved;
+  if (device_->take_removal() || (is_time && has_lost_interface()))
+    events |= DeviceEvents::kRemoved;
   if ((events & (DeviceEvents::kReset | DeviceEvents::kRemoved)) != 0) {
     leave_device((events & DeviceEvents::kRemoved) != 0);
     return 1;
@@ -481,7 +486,7 @@ std::uint32_t EthdevPort::service(Nanos now) {
     for (EthdevQueue& queue : queues_) look |= queue.notice_loss();
   }
   if (!look) return 0;
-  // A new interface of the same name is not ours.
+  // A new interface of a lost tap's name is not ours.
   const bool up = std::ranges::none_of(queues_, &EthdevQueue::is_lost) && read_link();
   if (!up && device_->ends_with_its_link()) {
     leave_device(/*is_removed=*/true);
@@ -516,7 +521,7 @@ std::uint32_t EthdevPort::follow_mender() {
   }
   if (!mender_.poll_done()) return 0;
   mending_ = Mending::kNo;
-  open_queues().IgnoreError();  // it fails only for kinds that are never mended
+  open_queues().IgnoreError();  // a queue that cannot be watched is polled by the clock
   note_link(read_link());
   return 1;
 }
@@ -559,6 +564,7 @@ bool EthdevPort::mend() {
   }
   logged_.clear();
   (void)calls.reset_statistics(device_->id());
+  card_reader_.on_restart();
   poll_card();
   return true;
 }

@@ -7,7 +7,8 @@
 // device. So each queue has to be polled.
 //
 // The link's state comes from the kernel's interface where there is one, ten times a second. When a
-// tap's interface is deleted the link goes down, and stays down until a new start.
+// tap's interface is deleted the link goes down, and stays down until a new start. af_packet and
+// af_xdp treat a deleted interface like a removed card (ethdev_port_interface.cc).
 #pragma once
 
 #include <atomic>
@@ -22,6 +23,7 @@
 
 #include "absl/status/statusor.h"
 #include "dataplane/system/file_descriptor.h"
+#include "drivers/card_reader.h"
 #include "drivers/device_events.h"
 #include "drivers/device_mender.h"
 #include "drivers/device_plan.h"
@@ -30,6 +32,7 @@
 #include "drivers/link_settings.h"
 #include "drivers/port.h"
 #include "drivers/silence_watch.h"
+#include "hugepages/mempool.h"
 
 struct rte_mempool;
 
@@ -75,6 +78,7 @@ class EthdevPort final : public Port {
   MacAddress mac() const override { return options_.mac; }
   const PortCapabilities& capabilities() const override { return capabilities_; }
   PortStatistics statistics() const override;
+  void add_cards(std::vector<CardReading>& cards) const override { card_reader_.add_to(cards); }
 
  private:
   EthdevPort(std::unique_ptr<Ethdev> device, Options options);
@@ -105,6 +109,12 @@ class EthdevPort final : public Port {
   void leave_device(bool is_removed);
   std::uint32_t follow_mender();
   bool mend();
+  bool follows_interface() const;
+  bool has_lost_interface() const;
+  absl::Status prepare_interface();
+  bool reopen_interface();
+  void close_socket();
+  absl::Status open_socket();
   void apply_card_settings();
   const char* find_stall(Nanos now);
   bool is_silent(Nanos now);
@@ -117,6 +127,7 @@ class EthdevPort final : public Port {
   bool read_link() const;
   std::uint64_t read_speed() const;
 
+  Mempool xdp_pool_;  // see xdp_port.h; it outlives the device. Null for other kinds
   const std::unique_ptr<Ethdev> device_;
   Options options_;
   std::deque<EthdevQueue> queues_;
@@ -126,6 +137,7 @@ class EthdevPort final : public Port {
   bool promiscuous_ = false;
   std::vector<MacAddress> groups_;  // see join()
   FileDescriptor multicast_;        // open while the kernel's interface lets it in
+  unsigned interface_index_ = 0;    // of the interface that the device was started on
   bool started_ = false;
   bool are_queues_fixed_ = false;  // from the first start on, lcores may refer to them
   // Whether the device is being mended: first every lcore leaves it, then it is the mender's.
@@ -147,6 +159,7 @@ class EthdevPort final : public Port {
   std::uint64_t card_received_last_ = 0;         // the card's own count, which a restart clears
   std::atomic<std::uint64_t> card_sent_{0};      // by the card's own count
   std::atomic<rte_eth_link> card_link_{};        // see is_link_polled()
+  CardReader card_reader_;
   SilenceWatch silence_;
   Nanos stalled_at_, stall_pause_;  // the latest restart for a stall, and the time until another
   // Held by the mender's thread while it uses the device, and by join(). Drivers take one command
@@ -155,7 +168,7 @@ class EthdevPort final : public Port {
   bool is_device_running_ = false;
   DeviceMender mender_{[this] {
                          const std::lock_guard lock(device_mutex_);
-                         return mend();
+                         return follows_interface() ? reopen_interface() : mend();
                        },
                        [this] {
                          const std::lock_guard lock(device_mutex_);

@@ -1,6 +1,8 @@
 // Watches a running device: its link, its counters, and whether it has stalled without an event.
+#include <array>
 #include <utility>
 
+#include "dataplane/system/clock.h"
 #include "drivers/device_calls.h"
 #include "drivers/ethdev_port.h"
 #include "drivers/kernel_interface.h"
@@ -85,8 +87,9 @@ PortStatistics EthdevPort::statistics() const {
 
 // On the mender's thread.
 void EthdevPort::poll_card() {
-  if (!is_device_running_) return;
+  if (!options_.is_card || !is_device_running_) return;
   if (is_link_polled()) card_link_.store(ask_for_link(), std::memory_order_relaxed);
+  card_reader_.maybe_read(device_->calls(), std::array{device_->id()}, monotonic_now());
   rte_eth_stats card{};
   if (device_->calls().get_statistics(device_->id(), &card) != 0) return;
   if (card.ipackets > std::exchange(card_received_last_, card.ipackets)) {

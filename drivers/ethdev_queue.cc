@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstring>
 #include <utility>
 
 #include "dataplane/net/headers.h"
@@ -51,14 +52,14 @@ int EthdevQueue::watch_tap() {
 }
 
 int EthdevQueue::watch(int descriptor) {
-  descriptor_ = descriptor;
-  if (descriptor_ < 0) return 0;  // its loop sleeps by the clock instead
-  waiting_.reset(::epoll_create1(EPOLL_CLOEXEC));
+  if (descriptor < 0) return 0;  // its loop sleeps by the clock instead
+  if (!waiting_.valid()) waiting_.reset(::epoll_create1(EPOLL_CLOEXEC));
   epoll_event event{};
   event.events = EPOLLIN;
-  const bool is_watched =
-      waiting_.valid() && ::epoll_ctl(waiting_.get(), EPOLL_CTL_ADD, descriptor_, &event) == 0;
-  return is_watched ? 0 : errno;
+  if (!waiting_.valid() || ::epoll_ctl(waiting_.get(), EPOLL_CTL_ADD, descriptor, &event) != 0)
+    return errno;
+  descriptor_ = descriptor;
+  return 0;
 }
 
 // The loop keeps the epoll set over restarts of the card. The driver's descriptor leaves the set
@@ -76,7 +77,7 @@ void EthdevQueue::watch_interrupt(std::uint16_t device, std::atomic_flag& is_mas
 
 bool EthdevQueue::has_signal() const {
   return is_open_.load(std::memory_order_acquire) &&
-         (is_masking_ == nullptr ? waiting_.valid() : trust_.is_reliable());
+         (is_masking_ == nullptr ? descriptor_ >= 0 : trust_.is_reliable());
 }
 
 // False: another lcore is changing a mask.
@@ -111,7 +112,7 @@ void EthdevQueue::disarm() {
 }
 
 void EthdevQueue::close() {
-  if (descriptor_ >= 0) waiting_.reset();
+  if (descriptor_ >= 0) (void)::epoll_ctl(waiting_.get(), EPOLL_CTL_DEL, descriptor_, nullptr);
   descriptor_ = -1;
   is_lost_ = false;
   // In this order: a thread that is seen to be quiet from now on has found it closed.
@@ -162,8 +163,29 @@ std::uint16_t EthdevQueue::take(std::span<rte_mbuf*> out) {
     kept += keep_good(out.subspan(kept, count));
     if (count < wanted) break;
   }
+  if (limits_.copy_pool != nullptr) [[unlikely]]
+    kept = copy_out(out.first(kept));
   statistics_.packets_received += kept;
   return static_cast<std::uint16_t>(kept);
+}
+
+// Replaces the packets by copies, from the front; returns how many. Their lengths are limited only
+// by the driver's buffers, which may be longer than the node's.
+std::size_t EthdevQueue::copy_out(std::span<rte_mbuf*> packets) {
+  std::size_t kept = 0;
+  for (rte_mbuf* const packet : packets) {
+    rte_mbuf* const copy = rte_pktmbuf_alloc(limits_.copy_pool);
+    if (char* const room = copy != nullptr ? rte_pktmbuf_append(copy, packet->data_len) : nullptr) {
+      std::memcpy(room, rte_pktmbuf_mtod(packet, const char*), packet->data_len);
+      packets[kept++] = copy;
+    } else {
+      ++(copy == nullptr ? statistics_.received_no_buffer : statistics_.received_too_long);
+      statistics_.bytes_received -= packet->data_len;
+      rte_pktmbuf_free(copy);
+    }
+    rte_pktmbuf_free(packet);
+  }
+  return kept;
 }
 
 // Moves them to the front; returns how many. The others are counted and freed.

@@ -46,6 +46,8 @@ class EthdevQueue final : public PortQueue {
     bool is_read_by_core = false;  // see PortCapabilities
     // The host of a virtual function may strip tags unasked. Then they are put back.
     bool has_vlan = false;
+    // Received packets are copied into this pool, because the driver has its own (xdp_port.h).
+    rte_mempool* copy_pool = nullptr;
   };
   // Between the start of DPDK's device `device` and its stop.
   void open(std::uint16_t device, const Limits& limits);
@@ -87,6 +89,7 @@ class EthdevQueue final : public PortQueue {
   bool set_interrupt(bool is_wanted);
   std::size_t keep_good(std::span<rte_mbuf*> packets);
   bool mend(rte_mbuf* packet);
+  std::size_t copy_out(std::span<rte_mbuf*> packets);
   void ask_for_checksums(std::span<rte_mbuf*> packets) const;
   std::size_t hand_over(std::span<rte_mbuf*> packets);
   bool write_jumbo(rte_mbuf* packet);
@@ -107,7 +110,7 @@ class EthdevQueue final : public PortQueue {
   bool is_tap_ = false;
   Limits limits_;
   int descriptor_ = -1;                     // the driver's own
-  FileDescriptor waiting_;                  // our epoll set, with descriptor_ in it
+  FileDescriptor waiting_;                  // our epoll set, which the loop keeps over restarts
   std::atomic_flag* is_masking_ = nullptr;  // null: it has no interrupt
   InterruptTrust trust_;
   bool is_armed_ = false, was_empty_when_armed_ = false;

@@ -21,6 +21,7 @@
 #include "drivers/kernel_interface.h"
 #include "drivers/memif_port.h"
 #include "drivers/udp/port.h"
+#include "drivers/xdp_port.h"
 
 namespace ringroad {
 namespace {
@@ -202,11 +203,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
   const std::string interface = row.has_key("interface") ? config.interface : "";
   if (absl::Status status = check_need(config, interface); !status.ok()) return status;
   if (config.kind == PortKind::kAfXdp) {
-    if (const HostTraffic traffic = host_traffic_of(interface); traffic.has_ssh) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "port af_xdp: ", traffic.text,
-          ", and the node would take all its packets; fix: use another interface, or a udp port"));
-    }
+    if (absl::Status status = check_xdp_interface(interface); !status.ok()) return status;
   }
   std::string name = absl::StrCat("port ", row.name);
   if (config.kind == PortKind::kMemif) {
@@ -233,6 +230,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
         af_packet_slots(config.mtu, rte_pktmbuf_data_room_size(pool) - RTE_PKTMBUF_HEADROOM);
   }
   if (config.kind == PortKind::kPcap) arguments = pcap_files(config);
+  const auto buses = lock_buses();
   const NewSocket packet_socket(AF_PACKET);
   auto device = Ethdev::make_virtual(row.ethdev, arguments);
   if (!device.ok()) {

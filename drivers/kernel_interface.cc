@@ -86,6 +86,15 @@ FileDescriptor let_multicast_in(const std::string& name) {
   return member;
 }
 
+bool has_lost_its_interface(int socket) {
+  sockaddr_ll address{};
+  socklen_t size = sizeof address;
+  if (::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size) == 0)
+    return address.sll_family == AF_PACKET && address.sll_ifindex < 0;
+  // An AF_XDP socket has no name. This call only asks it to send what is in its ring.
+  return errno == EOPNOTSUPP && ::send(socket, nullptr, 0, MSG_DONTWAIT) < 0 && errno == ENXIO;
+}
+
 std::vector<int> NewSocket::list() const {
   std::vector<int> found;
   for (const std::string& name : names_in("/proc/self/fd")) {

@@ -22,7 +22,12 @@ absl::Status set_interface_mtu(const std::string& name, std::uint32_t mtu);
 // it refused, or CAP_NET_RAW is missing.
 FileDescriptor let_multicast_in(const std::string& name);
 
-// Finds the socket that one of DPDK's drivers opens, since the driver does not reveal it.
+// Whether the kernel has unbound this AF_PACKET or AF_XDP socket, because its interface was deleted
+// or left the network namespace. False for -1.
+bool has_lost_its_interface(int socket);
+
+// Finds the socket that one of DPDK's drivers opens, since the driver does not reveal it. Hold
+// lock_buses() meanwhile, so that no other port opens or closes one.
 class NewSocket {
  public:
   // Before the driver opens a raw socket of this address family.

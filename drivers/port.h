@@ -24,6 +24,8 @@ struct rte_mempool;
 
 namespace ringroad {
 
+struct CardReading;  // drivers/card_reading.h
+
 struct PortCapabilities {
   std::string kind;          // "memif", "tap", "null", ...
   std::string driver;        // DPDK's name, or "ringroad-memif"
@@ -185,6 +187,9 @@ class Port {
   virtual const PortCapabilities& capabilities() const = 0;
   // Those of queue 0, and what only the port can count. Other lcores write those of their queues.
   virtual PortStatistics statistics() const = 0;
+  // Appends what its cards have reported about themselves lately. It allocates, and is for threads
+  // other than the io lcores.
+  virtual void add_cards(std::vector<CardReading>& /*cards*/) const {}
 };
 
 // A port that is its own only queue. One statistics() serves both.

@@ -9,6 +9,7 @@
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/system/text.h"
+#include "hugepages/xdp_pool.h"
 
 namespace ringroad {
 namespace {
@@ -47,9 +48,10 @@ std::uint32_t largest_buffer(const NodeConfig& config) {
 std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t lanes, std::uint32_t lane) {
   std::uint64_t count = 0;
   for (const PortConfig& port : config.ports) {
-    // An ethdev's descriptors hold a buffer each. Both directions may be full.
+    // An ethdev's descriptors hold a buffer each. Both directions may be full. af_xdp's driver has
+    // its own pool.
     const bool is_ethdev = row_of(port.kind).ethdev != nullptr;
-    if (is_ethdev) count += std::uint64_t{2} * port.ring_slots;
+    if (is_ethdev && port.kind != PortKind::kAfXdp) count += std::uint64_t{2} * port.ring_slots;
     // A burst received and not yet looked at, one built and not yet taken.
     count += std::uint64_t{2} * (port.kind == PortKind::kUdp ? kSocketBurst : kPortBurst);
   }
@@ -104,11 +106,7 @@ std::vector<PoolPlan> plan_pools(const NodeConfig& config, const CpuPlan& cpus) 
     pool.numa_node = cpus.cards.empty() ? lcore.numa_node : cpus.cards.front().numa_node;
     pool.buffers = static_cast<std::uint32_t>(
         is_shared ? total : total * (pools.empty() ? first : other) / derived);
-    pool.may_cross_pages =
-        std::ranges::count(config.ports, PortKind::kAfXdp, &PortConfig::kind) == 0;
-    // With its headers, a buffer of this size fills a 4 KB page.
-    const std::uint32_t least = pool.may_cross_pages ? 0 : 4'096 - 384;
-    pool.bytes = packet_pool_bytes(pool.buffers, std::max(pool.buffer_bytes, least));
+    pool.bytes = packet_pool_bytes(pool.buffers, pool.buffer_bytes);
     pools.push_back(pool);
   }
   return pools;
@@ -121,6 +119,9 @@ std::vector<MemoryDemand> plan_drivers(const NodeConfig& config, const CpuPlan& 
       static_cast<std::size_t>(std::ranges::count_if(config.ports, &PortConfig::is_pci_card));
   for (std::size_t i = 0; i < cards; ++i) {
     bytes_by_node[i < cpus.cards.size() ? cpus.cards[i].numa_node : pool_node] += sizes.card;
+  }
+  for (const PortConfig& port : config.ports) {
+    if (port.kind == PortKind::kAfXdp) bytes_by_node[pool_node] += plan_xdp_pool(pool_node).bytes;
   }
   const std::uint32_t main_node = cpus.placements.front().numa_node;
   if (main_node != pool_node) bytes_by_node[main_node] += sizes.eal;

@@ -231,17 +231,13 @@ TEST_F(KernelPortTest, AfPacketMeetsTapOnOneInterface) {
   }
 }
 
-// The driver takes 2,048 buffers for itself, and packets of one interface queue.
+// The driver takes the packets of one interface queue.
 TEST_F(KernelPortTest, AfXdpMeetsTapOnOneInterface) {
   Port* wire = make(tap(1'500));
   ASSERT_NE(wire, nullptr);
   PortConfig config = config_of(PortKind::kAfXdp, 1'500);
   config.interface = "rrtap0";
-  const std::unique_ptr<rte_mempool, void (*)(rte_mempool*)> large(
-      rte_pktmbuf_pool_create("large", 8'191, 0, 0, RTE_PKTMBUF_HEADROOM + 2'048, 0),
-      rte_mempool_free);
-  ASSERT_TRUE(large != nullptr);
-  auto made = make_port(config, 0, NodeId{7}, large.get());
+  auto made = make_port(config, 0, NodeId{7}, pool_);
   if (!made.ok() && mentions(made.status(), "has no driver")) GTEST_SKIP() << made.status();
   ASSERT_TRUE(made.ok()) << made.status();
   const std::unique_ptr<Port> port = *std::move(made);
@@ -252,6 +248,15 @@ TEST_F(KernelPortTest, AfXdpMeetsTapOnOneInterface) {
   ASSERT_EQ(wire->queue(0).transmit_burst({&one, 1}), 1);
   EXPECT_TRUE(becomes_readable(port->queue(0).wait_descriptor()));
   EXPECT_TRUE(same(receive(*port, 1), {sent}));
+
+  // It copies what it receives, and counts a packet for which the node has no buffer.
+  one = packet(200, 2);
+  ASSERT_EQ(wire->queue(0).transmit_burst({&one, 1}), 1);
+  std::vector<rte_mbuf*> all(rte_mempool_avail_count(pool_));
+  ASSERT_EQ(rte_pktmbuf_alloc_bulk(pool_, all.data(), static_cast<unsigned>(all.size())), 0);
+  EXPECT_TRUE(eventually(
+      [&] { return receive(*port, 0).empty() && port->statistics().received_no_buffer != 0; }));
+  rte_pktmbuf_free_bulk(all.data(), static_cast<unsigned>(all.size()));
 }
 
 TEST_F(KernelPortTest, FaultsNameThePortTheValueAndTheMend) {

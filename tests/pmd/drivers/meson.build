@@ -1,4 +1,5 @@
 port_test = executable('port_test', 'port_test.cc', 'kernel_port_test.cc',
+  'lost_interface_test.cc',
   dependencies: [drivers_dep, gtest_dep])
 test('port_test', port_test, suite: 'pmd', protocol: 'gtest', timeout: 180,
   is_parallel: false, priority: -1)
@@ -12,6 +13,7 @@ test('vhost_test_huge', vhost_test, args: ['--huge', '--gtest_filter=*Carries*:*
   suite: 'pmd', protocol: 'gtest', timeout: 180,
   is_parallel: false, priority: -1)
 test('device_test', executable('device_test', 'device_test.cc', 'server_card_test.cc',
+    'card_reader_test.cc',
     cpp_args: '-DALLOW_EXPERIMENTAL_API',  # rte_dev_event_callback_process
     dependencies: [drivers_dep, gtest_dep]),
   suite: 'pmd', protocol: 'gtest', timeout: 180)

@@ -12,6 +12,7 @@
 #include <bit>
 #include <cerrno>
 #include <cstdint>
+#include <cstdio>
 #include <deque>
 #include <map>
 #include <mutex>
@@ -196,7 +197,29 @@ class OddDevice {
     table.close = [](std::uint16_t) { return 0; };
     add_events(table);
     add_settings(table);
+    add_counters(table);
     return table;
+  }
+
+  // Its only extended statistic is `missed`.
+  static void add_counters(DeviceCalls& table) {
+    table.get_name = [](std::uint16_t, char* name) {
+      std::snprintf(name, RTE_ETH_NAME_MAX_LEN, "0000:3b:00.0");
+      return 0;
+    };
+    table.get_firmware = [](std::uint16_t, char* version, std::size_t size) {
+      std::snprintf(version, size, "1.%u", current_->resets.load());
+      return 0;
+    };
+    table.get_counter_names = [](std::uint16_t, rte_eth_xstat_name* names, unsigned size) {
+      if (size != 0) *names = {"rx_missed_errors"};
+      return 1;
+    };
+    table.get_counters = [](std::uint16_t, rte_eth_xstat* values, unsigned) {
+      if (std::this_thread::get_id() == current_->thread_) ++current_->questions_by_lcore;
+      *values = {.id = 0, .value = current_->missed};
+      return 1;
+    };
   }
 
   static void add_settings(DeviceCalls& table) {

@@ -19,6 +19,7 @@
 #include "hugepages/memory.h"
 #include "hugepages/mempool.h"
 #include "hugepages/topology.h"
+#include "hugepages/xdp_pool.h"
 #include "tests/reserved_hugepages.h"
 #include "tests/temporary_directory.h"
 
@@ -308,8 +309,9 @@ TEST(Eal, BuffersForAfXdpStayWithinTheirPageAndFitThePlan) {
     config.memory.buffers = 16'383;
     const MemoryPlan plan = plan_memory(config, {.placements = {{}}});
     const auto eal = start_here(memory_demands(plan)[0].bytes >> 20);
-    const auto pool = eal.ok() ? create_packet_pool("test", plan.pools[0]) : eal.status();
-    return expect(pool.ok(), "the pool fits") && all_buffers(pool->get(), [](const rte_mbuf& one) {
+    const auto own = eal.ok() ? create_packet_pool("node", plan.pools[0]) : eal.status();
+    const auto pool = own.ok() ? create_packet_pool("driver", plan_xdp_pool(0)) : own.status();
+    return expect(pool.ok(), "both pools fit") && all_buffers(pool->get(), [](const rte_mbuf& one) {
              return reinterpret_cast<std::uintptr_t>(one.buf_addr) % 4'096 + one.buf_len <= 4'096;
            });
   });
