@@ -11,7 +11,7 @@ coroutine_args = cxx.get_id() == 'gcc' ? ['-Wno-mismatched-new-delete'] : []
 control_core_lib = static_library('ringroad_control_core',
   'core/balance_model.cc', 'core/balance_news.cc', 'core/balancer.cc',
   'core/pool_balancer.cc', 'core/service_balancer.cc',
-  'core/beacon.cc', 'core/certificate_facts.cc', 'core/consensus_trouble.cc',
+  'core/beacon.cc', 'core/card_watch.cc', 'core/certificate_facts.cc', 'core/consensus_trouble.cc',
   'core/gossip.cc', 'core/gossip_message.cc',
   'core/handshake_stream.cc', 'core/leader_choice.cc', 'core/lifecycle/membership_policy.cc',
   'core/lifecycle/reconciler.cc', 'core/lifecycle/record.cc',

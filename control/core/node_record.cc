@@ -39,6 +39,7 @@ void for_each_member(auto& record, auto&& take) {
   take(Field::kSettings, record.settings);
   take(Field::kClock, record.clock_seconds);
   take(Field::kSilentPaths, record.silent_paths);
+  take(Field::kCardTroubles, record.card_troubles);
 }
 
 // ---- layouts ----

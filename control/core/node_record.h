@@ -49,6 +49,7 @@ enum class Field : std::uint8_t {
   kSilentPaths,
   kLostFiles,
   kUnsynced,
+  kCardTroubles,
 };
 
 struct MemberEndpoint {
@@ -119,6 +120,7 @@ struct NodeRecord {
   LostFiles lost_files{};           // of its log directory
   // The name of the problem that keeps it from being in sync; empty if it is. 0.5.0 sends none.
   std::optional<std::string> unsynced{};
+  std::uint8_t card_troubles = 0;  // see card_watch.h
 
   bool can_issue() const { return issuer >= 2; }
 };
@@ -127,8 +129,8 @@ struct NodeRecord {
 bool is_label(std::string_view text);
 
 // Invariant: the texts are labels, and the balance has at most kOrdersToldMax orders. The result
-// fits a message: the settings, the clock and the silent paths are left out if nearly all other
-// fields have their largest size.
+// fits a message: the settings, the clock, the silent paths and the cards' troubles are left out if
+// nearly all other fields have their largest size.
 std::vector<std::byte> encode(const NodeRecord& record);
 // Nothing if a field is cut off.
 std::optional<NodeRecord> decode_record(NodeId node, std::span<const std::byte> fields);

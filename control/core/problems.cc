@@ -63,6 +63,10 @@ class Finder : ProblemFinder {
     if (local_.port_up) {
       for (const PortFault& fault : local_.port_faults)
         port_warning(fault.is_silent ? kPortSilent : kPortDown, self, describe(fault, now_), fault);
+      for (const CardTrouble& trouble : local_.card_troubles) {
+        port_warning(trouble.signal->is_throttling ? kCloudThrottling : kPauseFrames, self,
+                     describe(trouble), PortFault{.index = trouble.port, .since = trouble.since});
+      }
       find_own_link_problems(table_, local_, now_, problems_);
     } else {
       port_down(self, absl::StrCat(" for ", describe_age(now_ - local_.port_since)));
@@ -336,6 +340,10 @@ class Finder : ProblemFinder {
       port_warning(kPortDown, node.node, "one of its ports is down");
     if ((summary.problems & kProblemPortSilent) != 0)
       port_warning(kPortSilent, node.node, "one of its ports sends packets and receives none");
+    if ((node.record.card_troubles & kCardPaused) != 0)
+      port_warning(kPauseFrames, node.node, "one of its cards sends or receives pause frames");
+    if ((node.record.card_troubles & kCardThrottled) != 0)
+      port_warning(kCloudThrottling, node.node, "the cloud throttles one of its cards");
     find_link_problems_of(node, table_, local_, now_, problems_);
     lost_files(node.node, node.record.lost_files);
     if (summary.consensus == ConsensusPart::kStopped) {

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "control/core/card_watch.h"
 #include "control/core/certificate_facts.h"
 #include "control/core/consensus_trouble.h"
 #include "control/core/disagreement.h"
@@ -121,6 +122,7 @@ struct LocalFacts {
   bool port_up = true;               // at least one
   Nanos port_since;
   std::vector<PortFault> port_faults;
+  std::vector<CardTrouble> card_troubles;
   std::vector<SilentPath> silent_paths;
   std::uint32_t buffers = 0, buffers_free = 0;
   bool runs_consensus = false;

@@ -2,7 +2,8 @@
 // values until the next one begins. Every series has the node's id as its first label.
 //
 // Label values come from fixed tables and small numbers. Only the names of a few streams and of the
-// tables' largest holders come from programs. So the number of series has a bound.
+// tables' largest holders come from programs, and a limited number of names from the cards'
+// drivers. So the number of series has a bound.
 #pragma once
 
 #include <functional>

@@ -18,6 +18,7 @@
 #include "dataplane/base/ids.h"
 #include "dataplane/host/control_protocol.h"
 #include "dataplane/node/node_report.h"
+#include "drivers/card_reading.h"
 
 namespace ringroad::control {
 
@@ -32,6 +33,7 @@ struct MetricsSnapshot {
   bool has_report = false;
   NodeReport report;
   host::ApplicationsReport applications;
+  std::vector<CardReading> cards;
   // Partitions, as control knows them.
   std::uint64_t nodes_lost = 0;  // beyond this node's side
   std::uint64_t links_cut = 0;   // within it

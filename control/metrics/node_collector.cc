@@ -12,6 +12,7 @@ std::vector<prometheus::MetricFamily> collect(const MetricsSnapshot& snapshot) {
   add_control_families(snapshot, families);
   if (snapshot.attached && snapshot.has_report) {
     add_node_families(snapshot.report, families);
+    if (!snapshot.cards.empty()) add_card_families(snapshot.cards, families);
     add_link_families(snapshot.report, families);
     add_application_families(snapshot.applications, families);
     const ConsensusCounts& consensus = snapshot.report.consensus;

@@ -25,6 +25,7 @@ void add_control_families(const MetricsSnapshot& snapshot, FamilyList& families)
 void add_table_families(const ConsensusCounts& consensus, FamilyList& families);
 void add_agreement_families(const ConsensusCounts::Agreement& agreement, FamilyList& families);
 void add_node_families(const NodeReport& report, FamilyList& families);
+void add_card_families(const std::vector<CardReading>& cards, FamilyList& families);
 void add_link_families(const NodeReport& report, FamilyList& families);
 void add_application_families(const host::ApplicationsReport& report, FamilyList& families);
 void add_service_families(const std::vector<ListedService>& services, FamilyList& families);

@@ -38,4 +38,24 @@ void add_node_families(const NodeReport& report, FamilyList& families) {
   families.add_metrics(loop_metrics(), report);
 }
 
+void add_card_families(const std::vector<CardReading>& cards, FamilyList& families) {
+  families.gauge("dist_card_info", "Always 1, for each card of a `nic` port.");
+  for (const CardReading& card : cards) {
+    families.add(true, {{"port", std::to_string(card.port)},
+                        {"device", card.device},
+                        {"driver", card.driver},
+                        {"firmware", card.firmware}});
+  }
+  families.counter("dist_card_counter_total",
+                   "The card's own counters, by its driver's names. A counter has no series while "
+                   "it is 0.");
+  for (const CardReading& card : cards) {
+    for (const CardCounter& counter : card.counters) {
+      families.add(counter.value, {{"port", std::to_string(card.port)},
+                                   {"device", card.device},
+                                   {"counter", counter.name}});
+    }
+  }
+}
+
 }  // namespace ringroad::control

@@ -329,6 +329,7 @@ void ControlProcess::refresh() {
     if (!channel_.read_applications(*applications)) applications->count = 0;
     state_.on_reports(*report, *applications, monotonic_now());
   }
+  if (std::vector<CardReading> cards; channel_.read_cards(cards)) state_.on_cards(std::move(cards));
 }
 
 // As it is now, with what mends it.
@@ -366,6 +367,7 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   out.has_report = state_.has_report();
   out.report = state_.report();
   out.applications = state_.applications();
+  out.cards = state_.cards();
   out.balance = balancing_.counts();
   out.streams = streams_.figures();
   out.control_uptime_seconds = static_cast<double>((monotonic_now() - started_).count) / 1e9;

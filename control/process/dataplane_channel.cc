@@ -417,4 +417,8 @@ bool DataplaneChannel::read_applications(host::ApplicationsReport& out) const {
   return true;
 }
 
+bool DataplaneChannel::read_cards(std::vector<CardReading>& out) const {
+  return session_ != nullptr && session_->attachment->read_cards(out);
+}
+
 }  // namespace ringroad::control

@@ -116,6 +116,7 @@ class DataplaneChannel {
   // False when there is nothing to read.
   bool read_report(NodeReport& out) const;
   bool read_applications(host::ApplicationsReport& out) const;  // without this process
+  bool read_cards(std::vector<CardReading>& out) const;
   const ChannelCounts& counts() const { return counts_; }
 
  private:

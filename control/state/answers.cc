@@ -421,6 +421,21 @@ Json queues_json(const NodeReport::PortRow& port) {
   return queues;
 }
 
+Json cards_json(const std::vector<CardReading>& cards, std::size_t port) {
+  Json list = Json::array();
+  for (const CardReading& card : cards) {
+    if (card.port != port) continue;
+    Json counters = Json::object();
+    for (const CardCounter& counter : card.counters) counters[counter.name] = counter.value;
+    list.push_back({{"device", card.device},
+                    {"driver", card.driver},
+                    {"firmware", card.firmware.empty() ? Json(nullptr) : Json(card.firmware)},
+                    {"counters", std::move(counters)},
+                    {"counters_omitted", card.omitted}});
+  }
+  return list;
+}
+
 // `index` is below kPortsMax and names a port of the configuration.
 Json port_json(const NodeModel& state, std::size_t index, const ProblemList& problems, Nanos now) {
   const LocalNodeConfig& local = state.config().local_node;
@@ -452,6 +467,7 @@ Json port_json(const NodeModel& state, std::size_t index, const ProblemList& pro
           {"drops", live(port_drops(state.report(), index))},
           {"waits", live(port_waits(port.statistics))},
           {"queues", is_live ? queues_json(port) : Json::array()},
+          {"cards", is_live ? cards_json(state.cards(), index) : Json::array()},
           {"problems", problems.json([&](const Problem& problem) {
              // The first port lists what concerns them all.
              return problem.subject == ProblemSubject::kPort && problem.node == local.node_id &&

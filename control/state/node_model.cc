@@ -194,6 +194,7 @@ void NodeModel::forget_rates() {
   std::ranges::fill(link_rates_, LinkRates{});
   port_rates_ = {};
   port_silences_ = {};
+  card_watch_ = {};
   loop_rates_ = {};
   program_rates_.clear();
   unread_ticks_ = unclaimed_ticks_ = 0;
@@ -221,6 +222,7 @@ void NodeModel::on_detached(const std::string& reason, Nanos now) {
   known_.away_since = now;
   known_.away_reason = reason;
   has_ticked_ = false;
+  cards_.clear();
   forget_rates();
   look_at_dataplane(now);
 }
@@ -420,6 +422,7 @@ void NodeModel::update_own_record(Nanos now) {
   own.told = now;
   own.told_by = own.node;
   own.record.summary = summary(now);
+  own.record.card_troubles = card_watch_.mask();
   own.record.silent_paths = silent_peers(silent_paths());
   const ConsensusTrouble figures = trouble();
   const bool has_figures = figures.problems != 0 || figures.arriving_bytes_total != 0;
@@ -529,6 +532,7 @@ LocalFacts NodeModel::local_facts() const {
   if (!has_report_) return facts;
   facts.port_up = report_->is_any_port_up();
   facts.port_faults = port_faults();
+  facts.card_troubles = card_watch_.troubles();
   facts.silent_paths = silent_paths();
   facts.port_since = report_->ports_since();
   facts.buffers = report_->buffers;

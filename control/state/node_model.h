@@ -104,6 +104,7 @@ class NodeModel {
   // The dataplane's latest reports, possibly the same as before. Rates stay those of the last tick.
   void on_reports(const NodeReport& report, const host::ApplicationsReport& applications,
                   Nanos now);
+  void on_cards(std::vector<CardReading> cards) { cards_ = std::move(cards); }  // likewise
   // Once a second: rates of the time since the last tick, and the own record's summary and trouble.
   void tick(Nanos now);
 
@@ -129,6 +130,7 @@ class NodeModel {
   bool has_report() const { return has_report_; }
   const NodeReport& report() const { return *report_; }
   const host::ApplicationsReport& applications() const { return *applications_; }
+  const std::vector<CardReading>& cards() const { return cards_; }
   // Empty unless is_live(). Each has a peer from 1 to 64.
   std::span<const NodeReport::LinkRow> links() const;
   const NodeReport::LinkRow* find_link(NodeId peer) const;
@@ -179,6 +181,8 @@ class NodeModel {
   std::vector<LinkRates> link_rates_;  // by node id
   std::array<PortRates, NodeReport::kPortsMax> port_rates_;
   std::array<PortSilence, NodeReport::kPortsMax> port_silences_{};
+  std::vector<CardReading> cards_;
+  CardWatch card_watch_;
   std::array<LoopRates, NodeReport::kLoopsMax> loop_rates_;
   std::map<std::uint32_t, ProgramRates> program_rates_;
   Nanos still_for_;

@@ -17,6 +17,7 @@ std::uint64_t packets_taken(const NodeReport& report, std::size_t port) {
 }  // namespace
 
 void NodeModel::tick_ports(Nanos elapsed) {
+  card_watch_.tick(cards_, report_->time);
   for (std::size_t i = 0; i < report_->present_ports().size(); ++i) {
     const PortStatistics& before = ticked_report_->ports[i].statistics;
     const PortStatistics& after = report_->ports[i].statistics;

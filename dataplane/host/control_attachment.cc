@@ -162,6 +162,13 @@ bool ControlAttachment::read_applications(ApplicationsReport& out) const {
   return shared().applications.read(out) && out.count <= kEndpointsMax;
 }
 
+bool ControlAttachment::read_cards(std::vector<CardReading>& out) const {
+  const auto report = std::make_unique_for_overwrite<CardsReport>();
+  if (!shared().cards.read(*report)) return false;
+  out = report->readings();
+  return true;
+}
+
 bool ControlAttachment::poll_packet(CapturedPacket& packet, std::span<const std::byte>& bytes) {
   CaptureRing& ring = shared().capture;
   const std::uint64_t head = ring.head.load(std::memory_order_relaxed);

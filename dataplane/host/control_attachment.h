@@ -16,6 +16,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "dataplane/base/ids.h"
@@ -24,6 +25,7 @@
 #include "dataplane/host/control_protocol.h"
 #include "dataplane/host/shared_segment.h"
 #include "dataplane/system/file_descriptor.h"
+#include "drivers/card_reading.h"
 
 namespace ringroad::host {
 
@@ -64,6 +66,7 @@ class ControlAttachment {
   // The latest counters. False when there are none yet.
   [[nodiscard]] bool read_report(NodeReport& out) const;
   [[nodiscard]] bool read_applications(ApplicationsReport& out) const;
+  [[nodiscard]] bool read_cards(std::vector<CardReading>& out) const;
 
   // The next captured packet, if there is one; its bytes live until the next call.
   [[nodiscard]] bool poll_packet(CapturedPacket& packet, std::span<const std::byte>& bytes);

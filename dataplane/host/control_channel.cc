@@ -54,6 +54,12 @@ void ControlChannel::write_applications(const ApplicationsReport& report) {
       report, offsetof(ApplicationsReport, rows) + rows * sizeof(ApplicationsReport::Row));
 }
 
+void ControlChannel::write_cards(std::span<const CardReading> cards) {
+  const auto report = std::make_unique_for_overwrite<CardsReport>();
+  report->assign(cards);
+  shared().cards.write(*report, report->used_bytes());
+}
+
 // In place, so that a secret does not stay in the ring until another command overwrites it.
 bool ControlChannel::poll_command(ControlCommand& command) {
   rte_ring_zc_data slot;

@@ -13,6 +13,7 @@
 #include "dataplane/host/control_protocol.h"
 #include "dataplane/host/shared_segment.h"
 #include "dataplane/system/file_descriptor.h"
+#include "drivers/card_reading.h"
 
 struct rte_ring;
 
@@ -41,6 +42,7 @@ class ControlChannel {
 
   // The slow thread's.
   void write_applications(const ApplicationsReport& report);
+  void write_cards(std::span<const CardReading> cards);
 
   // The io lcore's.
   [[nodiscard]] bool poll_command(ControlCommand& command);

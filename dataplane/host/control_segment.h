@@ -11,6 +11,7 @@
 #include <type_traits>
 
 #include "dataplane/base/sequence_lock.h"
+#include "dataplane/host/cards_report.h"
 #include "dataplane/host/control_protocol.h"
 
 namespace ringroad::host {
@@ -41,6 +42,7 @@ struct ControlSegment {
   alignas(kCacheLineBytes) std::atomic<std::uint32_t> dataplane_asleep;
   alignas(kCacheLineBytes) SequenceLocked<NodeReport> report;
   alignas(kCacheLineBytes) SequenceLocked<ApplicationsReport> applications;
+  alignas(kCacheLineBytes) SequenceLocked<CardsReport> cards;
   alignas(kCacheLineBytes) CaptureRing capture;
   alignas(kCacheLineBytes) StartedConfig started_config;
   // Which kernels the node uses, likewise, with its final 0.

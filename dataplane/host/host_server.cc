@@ -246,6 +246,10 @@ void HostServer::report_applications(Nanos now) {
   control_->control->write_applications(report);
 }
 
+void HostServer::report_cards(std::span<const CardReading> cards) {
+  if (has_control()) control_->control->write_cards(cards);
+}
+
 // Ends a connection that either side has closed. The client is destroyed at the end of the pass.
 void HostServer::hang_up(Client& client) {
   const Client::State before = std::exchange(client.state, Client::State::kGone);

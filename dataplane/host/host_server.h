@@ -85,6 +85,9 @@ class HostServer final {
   int wake_descriptor(std::size_t lane = 0) const { return wakes_[lane].get(); }
   void clear_wake(std::size_t lane = 0);
 
+  // Passes them to the control process, if one is attached.
+  void report_cards(std::span<const CardReading> cards);
+
   // From the slow thread: the peers that applications get when they attach.
   void set_peers(std::vector<NodeId> peers) { config_.peers = std::move(peers); }
   // The io lcore may now sleep, or does no more: for applications that attach from now on. From

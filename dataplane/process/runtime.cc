@@ -80,6 +80,8 @@ struct Runtime::Impl {
   Nanos started;
   bool port_seen_up = false, port_complained = false, second_seen_up = false;
   std::uint64_t links_seen_up = 0;
+  Nanos cards_reported;
+  bool had_cards = false;
 
   ~Impl() {
     end_slow_thread();
@@ -320,6 +322,24 @@ struct Runtime::Impl {
     for (const std::string& text : server->take_notices()) on_event("program  " + text);
   }
 
+  std::vector<CardReading> cards() const {
+    std::vector<CardReading> all;
+    if (port != nullptr) port->add_cards(all);
+    const std::size_t of_first = all.size();
+    if (second_port != nullptr) second_port->add_cards(all);
+    for (CardReading& card : std::span(all).subspan(of_first)) card.port = 1;
+    return all;
+  }
+
+  // A node that has never had a card leaves that part of the shared memory alone.
+  void report_cards(Nanos now) {
+    if (now - cards_reported < kWatchInterval) return;
+    cards_reported = now;
+    const std::vector<CardReading> all = cards();
+    had_cards |= !all.empty();
+    if (had_cards) server->report_cards(all);
+  }
+
   void serve() {
     for (;;) {
       eventfd_t rung = 0;
@@ -331,6 +351,7 @@ struct Runtime::Impl {
       Nanos wait = kWatchInterval;
       pollfd waits[2] = {{slow_bell.get(), POLLIN, 0}, {-1, POLLIN, 0}};
       if (server != nullptr) {
+        report_cards(now);
         if (server->service(now) != 0) continue;
         waits[1].fd = server->wait_descriptor();
         wait = std::min(server->next_deadline() - now, wait);
@@ -412,6 +433,7 @@ void Runtime::leave() {
 bool Runtime::report(NodeReport& out) {
   return loop().call([&] { lanes().report(out); }, seconds(1));
 }
+std::vector<CardReading> Runtime::cards() const { return impl_->cards(); }
 bool Runtime::finish_messages() { return lanes().leave(); }
 void Runtime::stop() {
   if (impl_->changes != nullptr) return impl_->stop_slow_thread();

@@ -16,6 +16,7 @@
 #include "dataplane/config/config.h"
 #include "dataplane/lanes/lanes.h"
 #include "dataplane/process/runtime_plan.h"
+#include "drivers/card_reading.h"
 
 struct rte_mempool;
 
@@ -61,6 +62,8 @@ class Runtime {
 
   // From any thread but an io lcore. False when the loop did not answer within a second.
   bool report(NodeReport& out);
+  // Likewise: the latest readings of the ports' cards.
+  std::vector<CardReading> cards() const;
   // From any other thread, before stop(): Node::leave(). Ask until it returns true: all that was
   // under way has ended, or the loop is stuck.
   bool finish_messages();

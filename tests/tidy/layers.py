@@ -23,6 +23,8 @@ CONFIG = ["dataplane/config/config.h", "drivers/port_kinds.h"]
 # For programs that explain configurations, and reports of a node, to people.
 READING = CONFIG + ["dataplane/config", "dataplane/node/drops.h", "dataplane/node/node_metrics.h",
                     "dataplane/node/node_report.h", "dataplane/net"]
+# What cards report about themselves, and what that means: plain data.
+CARDS = ["drivers/card_reading.h", "drivers/card_signals.h"]
 
 # Folder: the project paths (prefixes) that its files may include beside their own folder's.
 MAY_INCLUDE = {
@@ -47,7 +49,7 @@ MAY_INCLUDE = {
     # The channel's serving side hands applications to a node as endpoints.
     "dataplane/host": SYSTEM + CONFIG + ["dataplane/core", "dataplane/kernels",
                                          "consensus/agent/note_rights.h", "dataplane/node/node.h",
-                                         "dataplane/node/node_report.h"],
+                                         "dataplane/node/node_report.h"] + CARDS,
     # It encodes what it asks of the replicated state.
     "dataplane/client": SYSTEM + ["dataplane/core/balance_choice.h",
                                   "dataplane/core/service_choice.h",
@@ -92,13 +94,13 @@ MAY_INCLUDE = {
     # Beacons carry addresses. The counts of consensus show whether it is well.
     "control/core": BASE + ["dataplane/core/consensus_counts.h", "dataplane/net/address.h",
                             "dataplane/core/stream_counts.h", "dataplane/net/source_shares.h",
-                            "dataplane/core/table_fixes.h"],
+                            "dataplane/core/table_fixes.h"] + CARDS,
     # It asks consensus as a program does, by the client library.
     "control": SYSTEM + READING + ["dataplane/aead/fips.h", "dataplane/client", "dataplane/core",
                                    "dataplane/host", "dataplane/kernels/choose.h",
                                    "consensus/agent/formats.h", "consensus/client",
                                    "consensus/core", "consensus/machine",
-                                   "consensus/replica/needed_right.h"],
+                                   "consensus/replica/needed_right.h"] + CARDS,
     "tools/ringroad-gateway/core": BASE,
     "tools": [""],
     "tests": [""],

@@ -131,7 +131,7 @@ unit_programs = {
     'dependencies': [dns_answer_dep],
     'tests': {
       'control-pure': ['control', ['consensus_trouble', 'core', 'dns_answer',
-        'disagreement', 'verdict',
+        'card_watch', 'disagreement', 'verdict',
         'gossip', 'peer_book', 'phi_accrual', 'problems', 'trace_book', 'membership_policy',
         'reconciler']],
     },

@@ -24,6 +24,8 @@ constexpr ProblemRule kRules[] = {
     {kAllPortsDown, "all_ports_down", kOutOfService},
     {kPortDown, "port_down"},
     {kPortSilent, "port_silent"},
+    {kPauseFrames, "pause_frames"},
+    {kCloudThrottling, "cloud_throttling"},
     {kBuffersLow, "buffers_low"},
     {kDrops, "drops"},
     {kConsensusStopped, "consensus_stopped", kOutOfService | kHaltsMember | kAlerts},

@@ -28,6 +28,8 @@ enum class ProblemKind : std::uint8_t {
   kAllPortsDown,
   kPortDown,
   kPortSilent,
+  kPauseFrames,
+  kCloudThrottling,
   kBuffersLow,
   kDrops,
   // A member's own consensus.

@@ -34,7 +34,7 @@ def cluster_answers(**changes):
         "link.list": lambda _c, params: sample.links_of(params, fake_control.Refusal),
         "link.reset": lambda _c, params: dict(version, peer_id=params["peer_id"]),
         "port.list": {"schema_version": 2, "problems": [],
-                      "ports": [sample.port(0), sample.port(1, up=False)]},
+                      "ports": [sample.port(0), sample.port(1, up=False, cards=[sample.CARD])]},
         "app.list": dict(version, node_id=1, applications=[sample.application(1)],
                          problems=[]),
         "config.get": dict(version, file="/etc/ringroad/node-1.json", version=1,

@@ -35,6 +35,10 @@ def link(peer, **changes):
     return dict(answer, **changes)
 
 
+CARD = {"device": "0000:3b:00.0", "driver": "net_i40e", "firmware": "9.20", "counters_omitted": 3,
+        "counters": {"rx_crc_errors": 2, "rx_xoff_packets": 1_200}}  # fmt: skip
+
+
 def port(index, **changes):
     answer = {
         "index": index, "kind": "memif", "up": True, "since_seconds": 726.0,

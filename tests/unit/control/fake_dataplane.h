@@ -73,6 +73,11 @@ class FakeDataplane {
     *applications_ = applications;
     ::eventfd_write(stop_.get(), 1);
   }
+  void set_cards(std::vector<CardReading> cards) {
+    const std::lock_guard lock(mutex_);
+    cards_ = std::move(cards);
+    ::eventfd_write(stop_.get(), 1);
+  }
   void post(const host::ControlEvent& event) {
     const std::lock_guard lock(mutex_);
     events_.push_back(event);
@@ -173,6 +178,7 @@ class FakeDataplane {
     const std::lock_guard lock(mutex_);
     if (keeps_time_) report_->time = monotonic_now();
     channel_->write_applications(*applications_);
+    channel_->write_cards(cards_);
     host::ControlCommand command;
     while (channel_->poll_command(command)) {
       commands_.push_back(command);
@@ -206,6 +212,7 @@ class FakeDataplane {
   std::unique_ptr<NodeReport> report_ = std::make_unique<NodeReport>();
   std::unique_ptr<host::ApplicationsReport> applications_ =
       std::make_unique<host::ApplicationsReport>();
+  std::vector<CardReading> cards_;
   std::vector<host::ControlEvent> events_;
   std::vector<std::pair<host::CapturedPacket, std::vector<std::byte>>> packets_;
   std::vector<host::ControlCommand> commands_;

@@ -614,6 +614,22 @@ TEST_F(Problems, OneOfTwoPortsDownIsAWarningThatNamesIt) {
   EXPECT_EQ(only().severity, ProblemSeverity::kWarning);
 }
 
+TEST_F(Problems, PauseFramesAndThrottlingAreWarningsHereAndOnOtherNodes) {
+  for (const auto& [counter, bit, kind] :
+       {std::tuple("tx_pause_frames", kCardPaused, ProblemKind::kPauseFrames),
+        {"pps_allowance_exceeded", kCardThrottled, ProblemKind::kCloudThrottling}}) {
+    facts_.card_troubles = {{.port = 1, .signal = signal_of(counter), .counter = counter}};
+    table_.at(kTwo).record.card_troubles = 0;
+    EXPECT_EQ(only().kind, kind);
+    EXPECT_EQ(only().severity, ProblemSeverity::kWarning);
+    EXPECT_TRUE(only().text.starts_with("node 1: port 1: the c")) << only().text;
+    facts_.card_troubles.clear();
+    table_.at(kTwo).record.card_troubles = bit;
+    EXPECT_EQ(only().kind, kind);
+    EXPECT_EQ(only().next[0], "ringroad port show --node 2");
+  }
+}
+
 TEST_F(Problems, NameAPortThatSendsAndNeverReceives) {
   facts_.port_faults = {{.is_silent = true, .since = now_ - seconds(9), .packets_sent = 14}};
   EXPECT_TRUE(

@@ -363,6 +363,25 @@ TEST_F(ProcessTest, NamesASilentPathAtEachOfItsLinksUntilItReplies) {
   }
 }
 
+TEST_F(ProcessTest, ShowsACardAndTellsOfThePauseFramesThatItCounts) {
+  start_dataplane();
+  CardReading card{0, "0000:3b:00.0", "net_ice", "4.20", {{"rx_xoff_packets", 0}}, 2};
+  ASSERT_TRUE(becomes_true([&] {
+    ++card.counters[0].value;
+    dataplane_->set_cards({card});
+    return record_sent_to(kTwo).card_troubles == kCardPaused;
+  }));
+  const auto port = [this] { return call("port.list")["ports"][0]; };
+  EXPECT_EQ(port()["problems"][0]["name"], "pause_frames");
+  EXPECT_EQ(port()["problems"][0]["port_index"], 0);
+  const nlohmann::json shown = {{"device", "0000:3b:00.0"},
+                                {"driver", "net_ice"},
+                                {"firmware", "4.20"},
+                                {"counters", {{"rx_xoff_packets", card.counters[0].value}}},
+                                {"counters_omitted", 2}};
+  EXPECT_TRUE(becomes_true([&] { return port()["cards"][0] == shown; })) << port();
+}
+
 TEST_F(ProcessTest, NamesTheWindowAsALinksLimit) {
   report_.links[0].backpressure[1] = Backpressure::kFlight;
   launch_dataplane();

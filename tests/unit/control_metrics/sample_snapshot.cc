@@ -274,6 +274,7 @@ std::unique_ptr<MetricsSnapshot> attached_node() {
                                 .late = 66,
                                 .broken = 67,
                                 .channels = 68};
+  snapshot->cards = {{0, "0000:3b:00.0", "net_i40e", R"(9.20 "a\b")", {{"rx_xoff_packets", 91}}}};
   return snapshot;
 }
 

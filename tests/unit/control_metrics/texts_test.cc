@@ -87,6 +87,7 @@ TEST(MetricsTexts, ThePageHasARowForEachMetric) {
       consensus(NodeId{1}), streams(NodeId{1}), byzantine(NodeId{1});
   add_control_families(*snapshot, control);
   add_node_families(report, node);
+  add_card_families(snapshot->cards, node);
   add_link_families(report, links);
   add_application_families(snapshot->applications, programs);
   consensus.add_metrics(consensus_metrics(), report.consensus);

@@ -38,6 +38,22 @@ std::string byte_rate_text(std::optional<double> per_second) {
   return per_second ? bytes_text(per_second) + "/s" : "-";
 }
 
+// For each card of the port: what it is, and its own counters.
+std::string card_counters_text(const json& port, const Look& look) {
+  std::string text;
+  for (const json& card : list_of(port, "cards")) {
+    const std::string firmware = text_of(card, "firmware");
+    std::string line =
+        cat("port ", count_of(port, "index"), " card ", text_of(card, "device"), " (",
+            text_of(card, "driver"), firmware.empty() ? "" : ", firmware ", firmware, ")");
+    if (!child_of(card, "counters").empty()) line += cat(": ", counts_text(card, "counters"));
+    if (const auto omitted = count_of(card, "counters_omitted"); omitted != 0)
+      line += cat(", and ", omitted, " more");
+    text += wrapped(line, look.columns, "  ") + "\n";
+  }
+  return text;
+}
+
 std::string ports_text(const json& answer, const Look& look) {
   const auto state = [](const json& port) {
     return flag_of(port, "up") ? Cell{"up", Tone::kGood} : Cell{"down", Tone::kBad};
@@ -75,6 +91,7 @@ std::string ports_text(const json& answer, const Look& look) {
                          look.columns, "  ") +
                  "\n";
     }
+    reasons += card_counters_text(port, look);
   }
   return table.text(look) + reasons + problems_text(answer, look) + problems;
 }

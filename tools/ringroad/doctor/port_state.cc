@@ -105,6 +105,8 @@ void check_port_state(const Machine& machine, Findings& findings) {
     if (name == "port_down") {  // the other port works
       findings.warning(lines_of(problem, "text"),
                        "check its cable and its card: ringroad port list");
+    } else if (name == "pause_frames" || name == "cloud_throttling") {  // the port works, slower
+      findings.warning(lines_of(problem, "text"), fix_of_problem(problem));
     } else {
       findings.wrong(lines_of(problem, "text"), fix_of_problem(problem));
     }

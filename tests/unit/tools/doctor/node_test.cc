@@ -155,6 +155,13 @@ TEST_F(Doctor, WarnsOfTheOnePortThatIsDown) {
   expect("port 1", kWarning, "port_down", "cable");
 }
 
+TEST_F(Doctor, OnlyWarnsOfPauseFramesAndThrottling) {
+  for (const char* name : {"pause_frames", "cloud_throttling"}) {
+    examination_.status = status_with_port_problem(name, 0);
+    expect("port 0", kWarning, name);
+  }
+}
+
 TEST_F(Doctor, LooksForIommuFaultsAndTheVlanOfASilentCard) {
   config().ports[0] = {.kind = PortKind::kNic, .vlan = 100, .device = "0000:3b:00.0"};
   cards().plant_card("0000:3b:00.0", "vfio-pci", "");
