@@ -8,7 +8,6 @@
 #include <cstring>
 #include <string_view>
 
-#include "dataplane/client/error.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/unix_socket.h"
 
@@ -30,27 +29,25 @@ bool wait_for(int socket, short events, Nanos deadline) {
   }
 }
 
-dist_net_error_t too_late() {
-  return fail(DIST_NET_TIMEOUT, "the node's control process does not answer");
-}
+ControlFault too_late() { return {DIST_NET_TIMEOUT, "the node's control process does not answer"}; }
 
-dist_net_error_t connect(const std::string& path, FileDescriptor& socket) {
+ControlFault connect(const std::string& path, FileDescriptor& socket) {
   const auto address = unix_address(path);
-  if (!address) return fail(DIST_NET_INVALID_ARGUMENT, path + ": is no socket's path");
+  if (!address) return {DIST_NET_INVALID_ARGUMENT, path + ": is no socket's path"};
   socket = connect_to(*address, SOCK_STREAM | SOCK_NONBLOCK);
-  if (socket.valid()) return DIST_NET_SUCCESS;
+  if (socket.valid()) return {};
   const int error = errno;
   const std::string text = path + ": " + std::strerror(error);
   if (error == EACCES || error == EPERM) {
-    return fail(DIST_NET_DENIED, text + " (join the group that /control/group names)");
+    return {DIST_NET_DENIED, text + " (join the group that /control/group names)"};
   }
-  if (error == EAGAIN) return fail(DIST_NET_WOULD_BLOCK, text);
-  return fail(DIST_NET_UNAVAILABLE, text + " (is ringroad-control running?)");
+  if (error == EAGAIN) return {DIST_NET_WOULD_BLOCK, text};
+  return {DIST_NET_UNAVAILABLE, text + " (is ringroad-control running?)"};
 }
 
 // Control refuses a client before its first request. Sending may fail then, but the answer is
 // there.
-dist_net_error_t send_line(int socket, std::string_view line, Nanos deadline) {
+ControlFault send_line(int socket, std::string_view line, Nanos deadline) {
   while (!line.empty()) {
     const ssize_t sent = ::send(socket, line.data(), line.size(), MSG_NOSIGNAL);
     if (sent > 0) {
@@ -58,13 +55,13 @@ dist_net_error_t send_line(int socket, std::string_view line, Nanos deadline) {
     } else if (errno == EAGAIN) {
       if (!wait_for(socket, POLLOUT, deadline)) return too_late();
     } else if (errno != EINTR) {
-      return DIST_NET_SUCCESS;
+      return {};
     }
   }
-  return DIST_NET_SUCCESS;
+  return {};
 }
 
-dist_net_error_t read_line(int socket, Nanos deadline, std::string& line) {
+ControlFault read_line(int socket, Nanos deadline, std::string& line) {
   char chunk[16 * 1024];
   while (line.size() <= kAnswerBytesMax) {
     const ssize_t got = ::recv(socket, chunk, sizeof chunk, 0);
@@ -73,15 +70,15 @@ dist_net_error_t read_line(int socket, Nanos deadline, std::string& line) {
       const std::size_t end = line.find('\n');
       if (end == std::string::npos) continue;
       line.resize(end);
-      return DIST_NET_SUCCESS;
+      return {};
     }
     if (got < 0 && errno == EINTR) continue;
     if (got == 0 || errno != EAGAIN) {
-      return fail(DIST_NET_UNAVAILABLE, "the node's control process hung up");
+      return {DIST_NET_UNAVAILABLE, "the node's control process hung up"};
     }
     if (!wait_for(socket, POLLIN, deadline)) return too_late();
   }
-  return fail(DIST_NET_VERSION, "the control process's answer is too long");
+  return {DIST_NET_VERSION, "the control process's answer is too long"};
 }
 
 std::string text_at(const Json& object, const char* pointer) {
@@ -90,43 +87,39 @@ std::string text_at(const Json& object, const char* pointer) {
   return object[place].get<std::string>();
 }
 
-dist_net_error_t error_of(const Json& answer) {
+ControlFault error_of(const Json& answer) {
   constexpr std::int64_t kNoSuchMethod = -32601;
   const std::string kind = text_at(answer, "/error/data/kind");
   const std::string text = text_at(answer, "/error/message");
-  if (kind == "denied") return fail(DIST_NET_DENIED, text);
-  if (kind == "busy") return fail(DIST_NET_WOULD_BLOCK, text);
-  if (kind == "conflict") return fail(DIST_NET_NAME_TAKEN, text);
-  if (kind == "not_found") return fail(DIST_NET_NO_SUCH_PROGRAM, text);
-  if (kind == "unreachable") return fail(DIST_NET_NOT_CONNECTED, text);
-  if (kind == "timed_out") return fail(DIST_NET_TIMEOUT, text);
+  if (kind == "denied") return {DIST_NET_DENIED, text};
+  if (kind == "busy") return {DIST_NET_WOULD_BLOCK, text};
+  if (kind == "conflict") return {DIST_NET_NAME_TAKEN, text};
+  if (kind == "not_found") return {DIST_NET_NO_SUCH_PROGRAM, text};
+  if (kind == "unreachable") return {DIST_NET_NOT_CONNECTED, text};
+  if (kind == "timed_out") return {DIST_NET_TIMEOUT, text};
   const Json::json_pointer code{"/error/code"};
   if (answer.contains(code) && answer[code] == kNoSuchMethod) {
-    return fail(DIST_NET_VERSION,
-                "the control process is older than this library; fix: restart it");
+    return {DIST_NET_VERSION, "the control process is older than this library; fix: restart it"};
   }
-  return fail(DIST_NET_CONFIGURATION, text);
+  return {DIST_NET_CONFIGURATION, text};
 }
 
 }  // namespace
 
-dist_net_error_t ask_control(const std::string& socket, const char* method, const Json& params,
-                             std::uint32_t timeout_ms, Json& result) {
+ControlFault call_control(const std::string& socket, const char* method, const Json& params,
+                          std::uint32_t timeout_ms, Json& result) {
   const Nanos deadline = monotonic_now() + milliseconds(timeout_ms);
   FileDescriptor connection;
-  dist_net_error_t error = connect(socket, connection);
-  if (error != DIST_NET_SUCCESS) return error;
+  if (auto fault = connect(socket, connection)) return fault;
   const Json question = {{"jsonrpc", "2.0"}, {"id", 1}, {"method", method}, {"params", params}};
-  error = send_line(connection.get(), question.dump() + "\n", deadline);
-  if (error != DIST_NET_SUCCESS) return error;
+  if (auto fault = send_line(connection.get(), question.dump() + "\n", deadline)) return fault;
   std::string line;
-  error = read_line(connection.get(), deadline, line);
-  if (error != DIST_NET_SUCCESS) return error;
+  if (auto fault = read_line(connection.get(), deadline, line)) return fault;
   Json answer = Json::parse(line, nullptr, /*allow_exceptions=*/false);
-  if (!answer.is_object()) return fail(DIST_NET_VERSION, "this is no control process's answer");
+  if (!answer.is_object()) return {DIST_NET_VERSION, "this is no control process's answer"};
   if (!answer.contains("result")) return error_of(answer);
   result = std::move(answer["result"]);
-  return DIST_NET_SUCCESS;
+  return {};
 }
 
 }  // namespace ringroad::client

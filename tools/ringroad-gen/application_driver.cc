@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <span>
 #include <thread>
 #include <utility>
@@ -9,10 +10,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "dataplane/client/dist_net.h"
+#include "dataplane/host/socket_path.h"
 #include "dataplane/host/spin.h"
 #include "dataplane/system/clock.h"
 #include "tools/ringroad-gen/claiming_sender.h"
 #include "tools/ringroad-gen/node_choice.h"
+#include "tools/ringroad-gen/node_ports.h"
 
 namespace ringroad::gen {
 namespace {
@@ -44,6 +47,8 @@ class ApplicationDriver final : public Host {
 
   absl::Status learn(const NodeChoice& choice, std::optional<std::uint32_t> spin_us);
   const Surroundings& node() const override { return facts_; }
+  bool discards_packets() override;
+  absl::StatusOr<std::vector<CardReading>> cards() override;
   absl::Status bind(const Role& role) override;
   absl::Status run(Role& role) override;
   void stop() override { stop_.store(true, std::memory_order_relaxed); }
@@ -59,6 +64,8 @@ class ApplicationDriver final : public Host {
 
   dist_net_context_t* context_;
   Surroundings facts_;
+  std::optional<bool> has_only_null_ports_;  // by its configuration, if that is known
+  std::string control_socket_;
   host::Spin spin_ = host::spin_on(std::thread::hardware_concurrency());
   bool is_bound_ = false;
   std::atomic<bool> stop_{false};
@@ -176,11 +183,33 @@ absl::Status ApplicationDriver::learn(const NodeChoice& choice,
   for (std::uint32_t i = 0; i < info.peer_count; ++i) {
     facts_.peers.emplace_back(static_cast<std::uint16_t>(info.peers[i]));
   }
+  has_only_null_ports_ = choice.has_only_null_ports;
+  control_socket_ = choice.control_socket;
+  if (control_socket_.empty()) {
+    const std::string directory = std::filesystem::absolute(choice.socket).parent_path();
+    control_socket_ = host::socket_in(directory, facts_.self, host::kControlSuffix);
+  }
   if (spin_us) {
     spin_.us = *spin_us;
     dist_net_set_spin(context_, *spin_us);
   }
   return absl::OkStatus();
+}
+
+bool ApplicationDriver::discards_packets() {
+  if (has_only_null_ports_) return *has_only_null_ports_;
+  const auto is_connected = [this](NodeId peer) {
+    return dist_net_is_connected(context_, peer.value);
+  };
+  if (std::ranges::any_of(facts_.peers, is_connected)) return false;
+  const auto ports = ask_for_ports(control_socket_);
+  return ports.ok() && ports->are_all_null;
+}
+
+absl::StatusOr<std::vector<CardReading>> ApplicationDriver::cards() {
+  auto ports = ask_for_ports(control_socket_);
+  if (!ports.ok()) return ports.status();
+  return std::move(ports->cards);
 }
 
 absl::Status ApplicationDriver::bind(const Role& role) {

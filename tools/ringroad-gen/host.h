@@ -7,7 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "drivers/card_reading.h"
 #include "tools/ringroad-gen/role.h"
 #include "tools/ringroad-gen/wire_limit.h"
 
@@ -38,6 +39,8 @@ class Host {
   virtual ~Host() = default;
 
   virtual const Surroundings& node() const = 0;
+  // Whether it is known to have only null ports, over which no link comes up.
+  virtual bool discards_packets() { return false; }
   // Once, before run(). node() may tell more after it.
   virtual absl::Status start() { return absl::OkStatus(); }
   // Binds the role's types ahead of run(), which does it otherwise.
@@ -49,6 +52,8 @@ class Host {
   // From any thread.
   virtual void stop() = 0;
   virtual PathCounts counts(NodeId /*peer*/) { return {}; }
+  // The latest readings of the node's cards, or why they are not known.
+  virtual absl::StatusOr<std::vector<CardReading>> cards() { return std::vector<CardReading>{}; }
   // Gives each message to the peer a frame to itself from now on, or lets them share again. False:
   // the node did not answer.
   virtual bool set_alone(NodeId /*peer*/, bool /*is_alone*/) { return true; }

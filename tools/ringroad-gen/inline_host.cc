@@ -41,10 +41,12 @@ class InlineHost final : public Host {
   }
 
   const Surroundings& node() const override { return facts_; }
+  bool discards_packets() override { return has_only_null_ports(config_); }
   absl::Status start() override;
   absl::Status run(Role& role) override;
   void stop() override { program_->stop(); }
   PathCounts counts(NodeId peer) override;
+  absl::StatusOr<std::vector<CardReading>> cards() override { return runtime_->cards(); }
   bool set_alone(NodeId peer, bool is_alone) override;
 
  private:

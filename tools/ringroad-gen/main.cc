@@ -3,9 +3,12 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "dataplane/system/program.h"
 #include "dataplane/system/prompt_thread.h"
 #include "dataplane/system/stop_signals.h"
+#include "dataplane/system/text.h"
 #include "tools/ringroad-gen/application_driver.h"
 #include "tools/ringroad-gen/complaint.h"
 #include "tools/ringroad-gen/consensus_run.h"
@@ -33,7 +36,22 @@ int write_report(const ReportOptions& report) {
   return fail(kExitFailed, absl::ErrnoToStatus(errno, "report needs python3"));
 }
 
+// A link needs the peer's replies, so a run over a null port would only wait for its timeout.
+absl::Status check_port(const Options& options, Host& host) {
+  const NodeId self = host.node().self;
+  const auto is_self = [self](NodeId node) { return node == self; };
+  const bool stays = !options.to_all && std::ranges::all_of(options.to, is_self);
+  if (options.mode == Mode::kSink || stays || !host.discards_packets()) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      cat("node ", self.value,
+          " has a null port, which discards all packets: no peer replies, so no link comes up\n"
+          "  fix: to measure the send path without a card, connect two nodes by memif ports\n"
+          "       to measure the node without its port: ringroad gen run --to ",
+          self.value, "\n       see test-ports.md in the manual"));
+}
+
 int run_traffic(const Options& options, Host& host) {
+  if (auto status = check_port(options, host); !status.ok()) return fail(kExitUsage, status);
   auto plan = plan_traffic(options, host.node());
   if (!plan.ok()) return fail(kExitUsage, plan.status());
   if (auto status = host.start(); !status.ok()) return fail(kExitFailed, status);

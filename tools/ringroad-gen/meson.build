@@ -20,8 +20,13 @@ gen_consensus_lib = static_library('ringroad_gen_consensus',
 gen_consensus_dep = declare_dependency(link_with: gen_consensus_lib,
   dependencies: [gen_dep, consensus_replica_dep, host_dep])
 
+# Its requests to the control process. libringroad hides the function that makes them.
+gen_ports_lib = static_library('ringroad_gen_ports',
+  'node_ports.cc', '../../dataplane/client/control_call.cc',
+  override_options: cold_options, dependencies: gen_deps)
 # The generator as a program of a node.
 gen_driver_lib = static_library('ringroad_gen_driver', 'application_driver.cc', 'node_choice.cc',
+  link_with: gen_ports_lib,
   cpp_args: fast_path_arguments, dependencies: [gen_dep, client_dep, host_dep])
 gen_driver_dep = declare_dependency(link_with: gen_driver_lib,
   dependencies: [gen_dep, client_dep, host_dep])

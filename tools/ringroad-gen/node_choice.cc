@@ -37,6 +37,8 @@ absl::StatusOr<NodeChoice> choose_node(const std::string& text) {
     choice.medium = medium_of(*config);
     choice.encrypts = config->security.tls_enabled;
     choice.link = link_of(*config);
+    choice.has_only_null_ports = has_only_null_ports(*config);
+    choice.control_socket = config->control.socket;
     return choice;
   }
   if (std::ranges::all_of(text, [](char c) { return c >= '0' && c <= '9'; })) {
@@ -51,6 +53,11 @@ absl::StatusOr<NodeChoice> choose_node(const std::string& text) {
   }
   choice.socket = text;
   return choice;
+}
+
+bool has_only_null_ports(const NodeConfig& config) {
+  return std::ranges::all_of(config.ports,
+                             [](const PortConfig& port) { return port.kind == PortKind::kNull; });
 }
 
 std::string medium_of(const NodeConfig& config) {

@@ -62,6 +62,14 @@ QualifyFacts facts_of(const Options& options, const RunFacts& run, const Surroun
 
 std::uint64_t risen(std::uint64_t before, std::uint64_t now) { return now - std::min(now, before); }
 
+using Cards = absl::StatusOr<std::vector<CardReading>>;
+Cards cards_risen(const Cards& before, Cards now) {
+  if (!before.ok()) return before;
+  if (!now.ok()) return now;
+  for (CardReading& card : *now) card = risen_since(*before, card);
+  return now;
+}
+
 // All trials are bound to the same types. This one is never begun.
 std::vector<Role::Binding> bindings_of(const absl::StatusOr<TrafficPlan>& plan) {
   return plan.ok() ? TrafficRole{plan->role}.bindings() : std::vector<Role::Binding>{};
@@ -89,6 +97,7 @@ void Qualifier::start() {
 void Qualifier::conduct() {
   std::cout << qualify_heading(facts_) << std::flush;
   if (wait_for_link()) {
+    const auto cards_before = host_.cards();
     const Nanos begin = monotonic_now();
     while (const auto trial = qualification_.next(monotonic_now() - begin)) {
       const auto result = run(*trial);
@@ -96,6 +105,7 @@ void Qualifier::conduct() {
       qualification_.on_result(*trial, *result);
       std::cout << row_text(trial_progress(monotonic_now() - begin, *trial, *result)) << std::flush;
     }
+    facts_.cards = cards_risen(cards_before, host_.cards());
   }
   role_.stop();
   host_.stop();

@@ -1,8 +1,11 @@
 #include "tools/ringroad-gen/qualify_result.h"
 
+#include <map>
+
 #include "absl/strings/str_format.h"
 #include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
+#include "drivers/card_signals.h"
 
 namespace ringroad::gen {
 namespace {
@@ -67,6 +70,41 @@ Figures soak_figures(const std::optional<SoakFinding>& soak) {
           {"soak/received", s.received},
           {"soak/frames_lost", soak->result.frames_lost, "{} frames sent again"},
           {"soak/latency_ns", percentiles(s.latency), "{}", Unit::kPercentiles}};
+}
+
+// Lines for people, and the card as JSON. A driver's text is only ever a value, never a format.
+ResultJson add_card(const CardReading& card, std::vector<Result::Line>& lines) {
+  lines.push_back({"card",
+                   {{"", card.device, "{}"},
+                    {"", card.driver, "{}"},
+                    {"", known(card.firmware), "firmware {}"}}});
+  ResultJson counters = ResultJson::object(), diagnoses = ResultJson::array();
+  std::map<const CardSignal*, std::vector<std::string>> signals;
+  for (const CardCounter& counter : card.counters) {
+    counters[counter.name] = counter.value;
+    lines.push_back({"", {{"", cat(counter.name, " +", with_commas(counter.value)), "{}"}}});
+    if (const CardSignal* signal = signal_of(counter.name)) signals[signal].push_back(counter.name);
+  }
+  for (const auto& [signal, names] : signals) {
+    diagnoses.push_back(cat(signal->cause, " (", join(names, ", "), "); fix: ", signal->fix));
+    lines.push_back({"warning", {{"", diagnoses.back(), "{}"}}});
+  }
+  return {{"port", card.port},     {"device", card.device},
+          {"driver", card.driver}, {"firmware", known(card.firmware)},
+          {"counters", counters},  {"warnings", diagnoses}};
+}
+
+void add_cards(const QualifyFacts& facts, Result& result) {
+  std::vector<Result::Line> lines;
+  ResultJson cards;
+  if (facts.cards.ok()) {
+    cards = ResultJson::array();
+    for (const CardReading& card : *facts.cards) cards.push_back(add_card(card, lines));
+  } else {
+    lines.push_back({"card", {{"", message_of(facts.cards.status()), "counters not known: {}"}}});
+  }
+  result.lines.insert(result.lines.end() - 1, lines.begin(), lines.end());  // before the verdict
+  result.details.push_back({"cards", cards});
 }
 
 }  // namespace
@@ -140,6 +178,7 @@ Result qualify_result(const Qualification& found, const QualifyFacts& facts,
                     {"medium", facts.run.medium},
                     {"link/bits_per_s", known(static_cast<double>(facts.link.bits_per_s))},
                     {"link/mtu", facts.link.mtu}};
+  add_cards(facts, result);
   return result;
 }
 

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
+#include "drivers/card_reading.h"
 #include "tools/ringroad-gen/measured_limits.h"
 #include "tools/ringroad-gen/qualification.h"
 #include "tools/ringroad-gen/result.h"
@@ -12,11 +14,13 @@
 
 namespace ringroad::gen {
 
-// Fixed before the first trial.
+// Fixed before the first trial, except for the cards.
 struct QualifyFacts {
   RunFacts run;  // `to` has the peer
   LinkFacts link;
   Limits measured = {};  // of shared memory, which has no speed of its own
+  // The node's, with what their counters rose by during the trials; or why that is not known.
+  absl::StatusOr<std::vector<CardReading>> cards = std::vector<CardReading>{};
 
   NodeId peer() const { return run.to.front(); }
   // The medium's limit for this size, in messages a second. 0: not known, and limit_text() says

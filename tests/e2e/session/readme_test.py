@@ -183,6 +183,40 @@ def test_messages_flow_by_hand_as_it_is_shown(scene):
         shell.close()
 
 
+def run_recipe(shell: Shell, section: str, prefix: str = "") -> str:
+    """Runs the script of a section of test-ports.md, and returns what it prints."""
+    with open(os.path.join(TREE, "tools/manual/test-ports.md"), encoding="utf-8") as file:
+        script = file.read().split(f"\n## {section}\n")[1].split("```sh\n")[1].split("```")[0]
+    with open(os.path.join(shell.root, "recipe.sh"), "w", encoding="utf-8") as file:
+        file.write(script)
+    output = shell.run(f"{prefix} bash -e recipe.sh")
+    assert re.search(r" ([1-9][\d,]*) sent, \1 received, 0 lost.* 0 corrupt", output), output
+    return output
+
+
+def test_a_null_port_works_as_shown_and_a_run_to_a_peer_is_refused(scene: harness.Scene) -> None:
+    run_recipe(Shell(scene), "A null port")
+    config = scene.config(1, [2], ports=[{"kind": "null"}])
+
+    def expect_refusal(*words: object) -> None:
+        run = scene.generator(*words)
+        assert run.finish() == 2, run.tail()
+        assert "has a null port" in run.text() and "gen run --to 1" in run.text(), run.tail()
+
+    expect_refusal("run", "--inline", "--config", config, "--to", 2)
+    expect_refusal("qualify", "--inline", "--config", config, "--peer", 2)
+    scene.dataplane(config)
+    expect_refusal("pingpong", "--node", config, "--to", 2)
+    scene.control(config)
+    expect_refusal("run", "--node", 1, "--to", "all")
+
+
+def test_a_tap_port_works_as_it_is_shown(scene: harness.Scene) -> None:
+    if os.geteuid() != 0 or not os.path.exists("/dev/net/tun"):
+        raise harness.Skip("making a tap needs root and /dev/net/tun")
+    assert "1 received" in run_recipe(Shell(scene), "A tap port", "unshare --net")
+
+
 def test_certificates_are_made_and_judged_as_it_is_shown(scene):
     shell = Shell(scene)
     create, check = dict(blocks("tools/manual/security.md")[0])["Encryption"]

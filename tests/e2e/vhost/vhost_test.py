@@ -3,9 +3,12 @@
 two io lcores with a queue of the card. They exchange messages, and either may be killed and come
 back."""
 
+import json
 import os
 import re
 import sys
+import tarfile
+import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness  # noqa: E402  pylint: disable=wrong-import-position
@@ -50,6 +53,39 @@ def test_either_node_may_die_and_come_back(scene):
         nodes[1 - killed].wait_for("port     down")
         nodes[killed] = scene.dataplane(configs[killed])
         exchange(scene, configs)
+
+
+def test_a_cards_counters_reach_the_cli_the_metrics_the_archive_and_qualify(
+        scene: harness.Scene) -> None:
+    configs = write_configs(scene)
+    for config in configs:
+        scene.dataplane(config)
+    scene.control(configs[1])
+
+    def cli(*words: str) -> str:
+        done = scene.run(scene.program(programs.CLI), *words, "--node", 2)
+        assert done.code == 0, done.tail()
+        return "\n".join(done.out)
+
+    harness.wait(lambda: "rx_good_packets" in cli("port", "show"), 10, "the card's counters")
+    assert "port 0 card net_virtio_user0 (net_virtio_user): " in cli("port", "show")
+    address = json.loads(cli("node", "show", "-j"))["metrics_listen"]
+    with urllib.request.urlopen(f"http://{address}/metrics", timeout=60) as reply:
+        assert (b'dist_card_counter_total{node="2",port="0",device="net_virtio_user0",'
+                b'counter="rx_good_packets"}') in reply.read()  # fmt: skip
+    cli("support", scene.path("support.tar"))
+    with tarfile.open(scene.path("support.tar")) as archive:
+        (name,) = (name for name in archive.getnames() if "port.list" in name)
+        file = archive.extractfile(name)
+        assert file is not None
+        assert json.load(file)["ports"][0]["cards"][0]["counters"]["rx_good_packets"] > 0
+    # Without a sink it ends after one trial, which is longer than the time between two readings.
+    run = scene.generator("qualify", "--node", 2, "--peer", 1, "--quick", "--trial", "1500ms",
+                          "--json", scene.path("result.json"))  # fmt: skip
+    assert run.finish() == 4, run.tail()
+    with open(scene.path("result.json"), encoding="utf-8") as result:
+        (card,) = json.load(result)["cards"]
+    assert card["driver"] == "net_virtio_user" and card["counters"]["tx_good_packets"] > 0, card
 
 
 def test_rings_fit_a_pool_that_was_configured_for_smaller_ones(scene):

@@ -251,6 +251,30 @@ TEST(QualifyReportTest, FramesHaveATableAndAListOfTheirOwn) {
               HasSubstr("30  fastest      128"));
 }
 
+TEST(QualifyReportTest, ACardShowsItsFirmwareWhatItCountedAndWhatThatMeans) {
+  const Qualification found = qualify({.sizes = {64}}, {});
+  QualifyFacts facts{.run = {.self = kA, .to = {kB}}};
+  facts.cards = std::vector<CardReading>{
+      {0, "0000:3b:00.0", "net_ice", "4.2 {}", {{"rx_xoff_packets", 1'200}, {"a/b~{}", 3}}}};
+  const Result result = qualify_result(found, facts, {}, 1);
+  EXPECT_THAT(table_text(result),
+              HasSubstr("\ncard    0000:3b:00.0, net_ice, firmware 4.2 {}\n"
+                        "        rx_xoff_packets +1,200\n"
+                        "        a/b~{} +3\n"
+                        "warning the switch stops the card's sending with pause frames "
+                        "(rx_xoff_packets); fix: find the congested port on the switch, or turn "
+                        "flow control off there\npass "));
+  const auto card = nlohmann::json::parse(json_text(result)).at("cards").at(0);
+  EXPECT_EQ(card.at("firmware"), "4.2 {}");
+  EXPECT_EQ(card.at("counters"), (nlohmann::json{{"rx_xoff_packets", 1'200}, {"a/b~{}", 3}}));
+  EXPECT_EQ(card.at("warnings").size(), 1U);
+
+  facts.cards = absl::UnavailableError("nobody answers");
+  const Result without = qualify_result(found, facts, {}, 1);
+  EXPECT_THAT(table_text(without), HasSubstr("card    counters not known: nobody answers\n"));
+  EXPECT_TRUE(nlohmann::json::parse(json_text(without)).at("cards").is_null());
+}
+
 TEST(QualifyReportTest, ABurstThatArrivedAllAtOnceHasNoRate) {
   const Trial burst{.kind = TrialKind::kBurst, .bytes = 64, .messages = 128};
   EXPECT_THAT(row_text(trial_progress(seconds(15), burst, {})),
