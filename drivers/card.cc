@@ -111,6 +111,10 @@ void read_identity(const std::string& root, Card& card) {
 
 }  // namespace
 
+std::string Card::name_with_port() const {
+  return port != 0 && interfaces.size() > 1 ? cat(address, "@", port) : address;
+}
+
 bool Card::is_bifurcated() const { return std::ranges::count(kBifurcated, driver) != 0; }
 bool Card::is_free_for_dpdk() const {
   return is_bifurcated() || std::ranges::count(kForDpdk, driver) != 0;
@@ -180,6 +184,11 @@ absl::StatusOr<Card> find_card(const std::string& device, const std::string& roo
         cat("\"", printable(device),
             "\" is a synthetic interface of Hyper-V or Azure (netvsc), which ports of kind nic do "
             "not support; use a port of kind af_packet on it"));
+  }
+  if (!names_in(cat(root, "/sys/class/net/", device, "/bonding")).empty()) {
+    return absl::NotFoundError(cat("\"", printable(device),
+                                   "\" is a bond; list its cards in the port's members, as "
+                                   "ringroad port list shows them"));
   }
   const auto under_interface = card_under(device, root);
   Card card = under_interface ? Card{.address = *under_interface} : missing_card(device, root);

@@ -43,6 +43,7 @@ struct Card {
   };
   std::vector<GroupBlocker> group_blockers;
 
+  std::string name_with_port() const;  // its address, with "@1" only where that is needed
   // DPDK works beside the kernel's driver (mlx5, mlx4, mana), which stays: nothing is to be bound.
   bool is_bifurcated() const;
   bool is_free_for_dpdk() const;

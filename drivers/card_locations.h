@@ -15,9 +15,10 @@ inline std::vector<CardLocation> locate_cards(std::span<const PortConfig> ports,
                                               const std::string& root = "") {
   std::vector<CardLocation> locations;
   for (const PortConfig& port : ports) {
-    if (!port.is_pci_card()) continue;
-    const Card card = find_card(port.device, root).value_or(Card{});
-    if (card.numa_node) locations.push_back({card.address, *card.numa_node});
+    for (const std::string& name : port.pci_cards()) {
+      const Card card = find_card(name, root).value_or(Card{});
+      if (card.numa_node) locations.push_back({card.address, *card.numa_node});
+    }
   }
   return locations;
 }

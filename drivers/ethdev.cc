@@ -27,13 +27,6 @@
 namespace ringroad {
 namespace {
 
-// DPDK's lists of devices and of their arguments are global and have no lock. Each port's mender
-// may change them, also while the next port is being made.
-std::unique_lock<std::recursive_mutex> lock_buses() {
-  static std::recursive_mutex mutex;
-  return std::unique_lock(mutex);
-}
-
 // The first of "net_null0", "net_null1", ... that no other device of this process has.
 std::string free_name(const std::string& driver) {
   for (unsigned n = 0;; ++n) {
@@ -111,6 +104,11 @@ std::atomic<bool>* watch_for_removal(const std::string& name) {
 }
 
 }  // namespace
+
+std::unique_lock<std::recursive_mutex> lock_buses() {
+  static std::recursive_mutex mutex;
+  return std::unique_lock(mutex);
+}
 
 std::string card_arguments(const std::string& address) {
   const auto lock = lock_buses();

@@ -4,14 +4,21 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "dataplane/base/ids.h"
+#include "drivers/bond_members.h"
 
 namespace ringroad {
 
 struct DeviceCalls;  // drivers/device_calls.h
+
+// DPDK's lists of devices and of their arguments are global and have no lock. Each port's mender
+// may change them, also while the next port is being made.
+std::unique_lock<std::recursive_mutex> lock_buses();
 
 // The driver arguments that EAL was given for a PCI address: "key=value,key=value".
 std::string card_arguments(const std::string& address);
@@ -40,7 +47,7 @@ class Ethdev {
                                         const std::string& arguments);
   // The device that `calls`, which outlive this, know as `id`. For tests.
   static std::unique_ptr<Ethdev> stand_in(std::uint16_t id, const DeviceCalls& calls);
-  ~Ethdev();
+  virtual ~Ethdev();
   Ethdev(const Ethdev&) = delete;
   Ethdev& operator=(const Ethdev&) = delete;
 
@@ -53,17 +60,26 @@ class Ethdev {
 
   // Once the device was removed from its bus: lets go of what is left of it. Nothing else may be
   // asked of it until attach() has found it there again, which takes long.
-  void detach();
-  bool attach();
+  virtual void detach();
+  virtual bool attach();
   bool is_attached() const { return is_attached_; }
   // Whether the kernel has asked for a card since this was asked last. Until detach() it waits: for
   // a card that is pulled out, or given back to its driver. Any thread, but not during attach().
-  bool take_removal() {
+  virtual bool take_removal() {
     return removal_ != nullptr && removal_->load(std::memory_order_relaxed) &&
            removal_->exchange(false, std::memory_order_acquire);
   }
 
+  // A bond (bond.h) differs from a card in these three.
+  // Lets the driver send packets of its own on queue 0. For that queue's lcore, every millisecond.
+  virtual void send_own_packets() {}
+  // The attached devices that have a cable, and settings and counters of their own.
+  virtual std::vector<const Ethdev*> cards() const { return {this}; }
+  virtual MemberStates member_states() const { return {}; }
+
  private:
+  friend class Bond;
+
   Ethdev(std::string name, std::string arguments, std::uint16_t id, const DeviceCalls& calls,
          bool is_made_here);
 

@@ -293,11 +293,12 @@ absl::Status EthdevPort::try_to_start() {
 }
 
 void EthdevPort::apply_card_settings() {
-  for (const std::string& refusal :
-       apply_link_settings(*device_, capabilities_.driver, options_.link)) {
-    fall_short(refusal);
-  }
-  if (!enforce_rss(*device_, plan_)) {
+  for (const Ethdev* card : device_->cards()) {
+    for (const std::string& refusal :
+         apply_link_settings(*card, capabilities_.driver, options_.link)) {
+      fall_short(refusal);
+    }
+    if (enforce_rss(*card, plan_)) continue;
     fall_short("RSS: the card keeps its own key or table, so io lcores pass packets to each other");
   }
 }
@@ -478,6 +479,7 @@ std::uint32_t EthdevPort::service(Nanos now) {
   }
   bool look = is_time || events != 0;
   if (is_due(now, kQueueInterval, queues_looked_at_)) {
+    device_->send_own_packets();
     for (EthdevQueue& queue : queues_) look |= queue.notice_loss();
   }
   if (!look) return 0;
@@ -487,7 +489,8 @@ std::uint32_t EthdevPort::service(Nanos now) {
     leave_device(/*is_removed=*/true);
     return 1;
   }
-  if (up == link_up_) return 0;
+  // A bond changes its speed while it is up.
+  if (up == link_up_ && (!up || read_speed() == capabilities_.link_bits_per_s)) return 0;
   note_link(up);
   return 1;
 }
@@ -538,6 +541,7 @@ bool EthdevPort::mend() {
   if (is_removed_) {
     events_.unwatch();
     device_->detach();
+    member_states_.store({}, std::memory_order_relaxed);
     (void)device_->take_removal();  // the kernel has it back
     if (!device_->attach()) return false;
     if (!plan_again()) {

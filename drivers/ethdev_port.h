@@ -72,6 +72,7 @@ class EthdevPort final : public Port {
   PortQueue& queue(std::uint16_t index) override { return queues_[index]; }
   std::uint32_t service(Nanos now) override;
   bool is_link_up() const override { return link_up_; }
+  MemberStates member_states() const override { return member_states_.load(); }
   MacAddress mac() const override { return options_.mac; }
   const PortCapabilities& capabilities() const override { return capabilities_; }
   PortStatistics statistics() const override;
@@ -147,6 +148,7 @@ class EthdevPort final : public Port {
   std::uint64_t card_received_last_ = 0;         // the card's own count, which a restart clears
   std::atomic<std::uint64_t> card_sent_{0};      // by the card's own count
   std::atomic<rte_eth_link> card_link_{};        // see is_link_polled()
+  std::atomic<MemberStates> member_states_{};
   SilenceWatch silence_;
   Nanos stalled_at_, stall_pause_;  // the latest restart for a stall, and the time until another
   // Held by the mender's thread while it uses the device, and by join(). Drivers take one command

@@ -86,6 +86,7 @@ PortStatistics EthdevPort::statistics() const {
 // On the mender's thread.
 void EthdevPort::poll_card() {
   if (!is_device_running_) return;
+  member_states_.store(device_->member_states(), std::memory_order_relaxed);
   if (is_link_polled()) card_link_.store(ask_for_link(), std::memory_order_relaxed);
   rte_eth_stats card{};
   if (device_->calls().get_statistics(device_->id(), &card) != 0) return;

@@ -18,6 +18,7 @@
 #include "drivers/ethdev_port.h"
 #include "drivers/frame_bytes.h"
 #include "drivers/host_traffic.h"
+#include "drivers/kernel_bond.h"
 #include "drivers/kernel_interface.h"
 #include "drivers/memif_port.h"
 #include "drivers/udp/port.h"
@@ -174,15 +175,20 @@ absl::StatusOr<std::vector<Card>> cards_of(std::span<const PortConfig> ports) {
   std::vector<Card> cards;
   std::vector<absl::Status> faults;
   for (const PortConfig& port : ports) {
-    if (!port.is_pci_card()) continue;
-    const auto card = find_card(port.device);
-    const absl::Status status = card.ok() ? check_binding(*card) : card.status();
-    if (!status.ok()) faults.push_back(status);
-    cards.push_back(card.value_or(missing_card(port.device)));
-    if (const auto fault = find_cut_off(cards.back(), CutOff::kLockout)) {
+    std::vector<absl::Status> own;
+    for (const std::string& name : port.pci_cards()) {
+      const auto card = find_card(name);
+      const absl::Status status = card.ok() ? check_binding(*card) : card.status();
+      if (!status.ok()) own.push_back(status);
+      cards.push_back(card.value_or(missing_card(name)));
+      auto fault = port.members ? find_member_fault(cards.back()) : std::nullopt;
+      if (!fault) fault = find_cut_off(cards.back(), CutOff::kLockout);
+      if (!fault) continue;
       return absl::FailedPreconditionError(
           absl::StrCat("port nic: ", fault->cause, "; fix: ", fault->fix));
     }
+    // A bond works with any one of its members.
+    if (!own.empty() && own.size() == port.pci_cards().size()) faults.push_back(own.front());
   }
   if (faults.empty() || faults.size() < ports.size()) return cards;
   return absl::Status(faults.front().code(), absl::StrCat("port nic: ", faults.front().message()));

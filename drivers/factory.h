@@ -32,9 +32,10 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
 // An error that names `port` when the pool's buffers are too small for frames of that MTU.
 absl::Status check_buffers(const std::string& port, std::uint32_t mtu, rte_mempool* pool);
 
-// A card for each PCI port of one node, for EAL's arguments; needs no EAL. One that is missing has
-// no driver. An error when no port is left, because the cards are missing or not bound, and
-// for a card whose use would lock the operator out of the host.
+// A card for each of the pci_cards() of one node's ports, for EAL's arguments; needs no EAL. One
+// that is missing has no driver. An error when no port is left, because the cards are missing or
+// not bound, and for a card that the kernel's bond still has or whose use would lock the operator
+// out.
 absl::StatusOr<std::vector<Card>> cards_of(std::span<const PortConfig> ports);
 
 // The MAC address of a port without one of its own: 02:52:52, the port's index, the node's id.

@@ -272,11 +272,6 @@ std::vector<std::string> interfaces_of_port(const Card& card, const std::string&
   return own.empty() ? card.interfaces : own;
 }
 
-std::string name_with_port(const Card& card) {
-  return card.port != 0 && card.interfaces.size() > 1 ? cat(card.address, "@", card.port)
-                                                      : card.address;
-}
-
 }  // namespace
 
 HostTraffic host_traffic_of(const Card& card, const std::string& root) {
@@ -290,7 +285,7 @@ HostTraffic host_traffic_of(const std::string& interface, const std::string& roo
 }
 
 std::string cut_off_override_file(const Card& card) {
-  return cat(kCardNamesFolder, "/cut-off-", name_with_port(card));
+  return cat(kCardNamesFolder, "/cut-off-", card.name_with_port());
 }
 
 std::optional<CardFault> find_cut_off(const Card& card, CutOff which, const std::string& root) {
@@ -302,7 +297,7 @@ std::optional<CardFault> find_cut_off(const Card& card, CutOff which, const std:
   return CardFault{cat(traffic.text, ", which a node on this card would cut"),
                    cat("use another card, a virtual function or a udp port    or: sudo ringroad "
                        "port bind --yes-cut-me-off ",
-                       name_with_port(card))};
+                       card.name_with_port())};
 }
 
 }  // namespace ringroad

@@ -1,5 +1,7 @@
 #include "drivers/kernel_interface.h"
 
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <linux/capability.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
@@ -9,8 +11,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cerrno>
 #include <cstring>
+#include <span>
 
 #include "absl/strings/str_cat.h"
 #include "dataplane/system/file.h"
@@ -24,6 +29,14 @@ int request(unsigned long code, const std::string& name, ifreq* argument) {
   if (!socket.valid()) return errno;
   name.copy(argument->ifr_name, IFNAMSIZ - 1);
   return ::ioctl(socket.get(), code, argument) == 0 ? 0 : errno;
+}
+
+// `address` is of IPv4 or IPv6.
+std::span<const std::uint8_t> bytes_of(const sockaddr* address) {
+  const auto* const all = reinterpret_cast<const std::uint8_t*>(address);
+  return address->sa_family == AF_INET
+             ? std::span(all + offsetof(sockaddr_in, sin_addr), sizeof(in_addr))
+             : std::span(all + offsetof(sockaddr_in6, sin6_addr), sizeof(in6_addr));
 }
 
 }  // namespace
@@ -54,6 +67,24 @@ bool is_interface_running(const std::string& name) {
   ifreq argument{};
   if (request(SIOCGIFFLAGS, name, &argument) != 0) return false;
   return (argument.ifr_flags & (IFF_UP | IFF_RUNNING)) == (IFF_UP | IFF_RUNNING);
+}
+
+std::vector<std::string> interface_addresses(const std::string& name) {
+  std::vector<std::string> addresses;
+  ifaddrs* list = nullptr;
+  if (::getifaddrs(&list) != 0) return addresses;
+  for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
+    const int family = one->ifa_addr == nullptr ? AF_UNSPEC : one->ifa_addr->sa_family;
+    if (one->ifa_name != name || (family != AF_INET && family != AF_INET6)) continue;
+    std::array<char, INET6_ADDRSTRLEN> text{};
+    (void)::inet_ntop(family, bytes_of(one->ifa_addr).data(), text.data(), text.size());
+    int bits = 0;
+    for (const std::uint8_t byte : bytes_of(one->ifa_netmask)) bits += std::popcount(byte);
+    std::string address = absl::StrCat(text.data(), "/", bits);
+    if (!address.starts_with("fe80:")) addresses.push_back(std::move(address));
+  }
+  ::freeifaddrs(list);
+  return addresses;
 }
 
 std::uint32_t interface_mtu(const std::string& name) {

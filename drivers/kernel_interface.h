@@ -16,6 +16,8 @@ bool is_interface_name(const std::string& name);
 bool interface_exists(const std::string& name);
 std::string interface_names();  // "lo, eth0", for errors
 bool is_interface_running(const std::string& name);
+// As "10.0.0.1/24", without link-local ones of IPv6.
+std::vector<std::string> interface_addresses(const std::string& name);
 std::uint32_t interface_mtu(const std::string& name);  // 0: there is no such interface
 absl::Status set_interface_mtu(const std::string& name, std::uint32_t mtu);
 // While the descriptor is open, the interface takes in the packets of all multicast groups. None:

@@ -9,7 +9,7 @@ memif_dep = declare_dependency(link_with: memif_lib,
 
 # Network cards as the kernel shows them, and the sockets of virtual ones, without DPDK.
 cards_lib = static_library('cards', 'card.cc', 'card_checks.cc', 'kernel_interface.cc',
-  'capture_file.cc', 'host_traffic.cc', 'vhost_socket.cc',
+  'capture_file.cc', 'host_traffic.cc', 'kernel_bond.cc', 'vhost_socket.cc',
   override_options: cold_options, dependencies: [system_dep, absl_status_dep])
 cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, absl_status_dep])
 
@@ -21,14 +21,17 @@ udp_lib = static_library('udp_port',
   dependencies: [base_dep, net_dep, cards_dep, dpdk_dep, threads_dep])
 
 # Ports: memif, sockets and DPDK's ethdevs behind one interface.
-vdev_bus_dep = cxx.find_library('rte_bus_vdev')
+# pkg-config names no bus and no driver.
+linked_pmds_dep = [cxx.find_library('rte_bus_vdev'), cxx.find_library('rte_net_bond')]
 drivers_lib = static_library('drivers',
   'device_events.cc', 'device_mender.cc', 'device_plan.cc', 'ethdev.cc', 'ethdev_port.cc',
-  'ethdev_port_watch.cc', 'link_settings.cc', 'rss.cc',
+  'ethdev_port_watch.cc', 'bond.cc', 'link_settings.cc', 'rss.cc',
   'ethdev_queue.cc', 'factory.cc', 'memif_port.cc', 'nic_port.cc', 'segment.cc',
   link_with: udp_lib,
   # rte_dev_event_callback_register() and rte_eth_fec_set() are experimental.
   cpp_args: fast_path_arguments + '-DALLOW_EXPERIMENTAL_API',
-  dependencies: [base_dep, net_dep, cards_dep, memif_dep, dpdk_dep, vdev_bus_dep, absl_status_dep])
+  dependencies: [base_dep, net_dep, cards_dep, memif_dep, dpdk_dep, linked_pmds_dep,
+    absl_status_dep])
 drivers_dep = declare_dependency(link_with: drivers_lib,
-  dependencies: [base_dep, net_dep, cards_dep, memif_dep, dpdk_dep, vdev_bus_dep, absl_status_dep])
+  dependencies: [base_dep, net_dep, cards_dep, memif_dep, dpdk_dep, linked_pmds_dep,
+    absl_status_dep])

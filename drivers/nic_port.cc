@@ -1,11 +1,14 @@
 #include "drivers/nic_port.h"
 
+#include <rte_log.h>
 #include <rte_memory.h>
 
 #include <utility>
+#include <vector>
 
 #include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
+#include "drivers/bond.h"
 #include "drivers/card.h"
 #include "drivers/card_checks.h"
 #include "drivers/ethdev.h"
@@ -57,27 +60,54 @@ absl::StatusOr<std::unique_ptr<Ethdev>> open_virtual_card(const std::string& nam
   return device;
 }
 
+struct OpenedDevice {
+  std::string name;
+  std::unique_ptr<Ethdev> device;  // not attached if there is a fault
+  absl::Status fault;
+  bool has_interrupts = false;
+};
+
+OpenedDevice open_device(const std::string& wanted, const PortConfig& config) {
+  const auto found = find_card(wanted);
+  const Card card = found.ok() ? *found : missing_card(wanted);
+  const std::string& name = card.address.empty() ? wanted : card.address;
+  auto device = config.is_pci_card() ? open_card(found) : open_virtual_card(name);
+  if (device.ok()) return {name, *std::move(device), absl::OkStatus(), card.driver == "vfio-pci"};
+  return {name, Ethdev::absent(name, port_on(card), config.driver_arguments.value_or("")),
+          device.status()};
+}
+
+// One member is enough.
+OpenedDevice open_bond(const PortConfig& config) {
+  std::vector<std::unique_ptr<Ethdev>> members;
+  absl::Status first_fault;
+  for (const std::string& name : config.pci_cards()) {
+    OpenedDevice member = open_device(name, config);
+    members.push_back(std::move(member.device));
+    if (member.fault.ok()) continue;
+    const std::string text = cat("member ", member.name, ": ", message_of(member.fault));
+    first_fault.Update(absl::Status(member.fault.code(), text));
+    rte_log(RTE_LOG_WARNING, RTE_LOGTYPE_USER1, "port nic %s: %s\n", config.device.c_str(),
+            text.c_str());
+  }
+  auto bond = std::make_unique<Bond>(std::move(members));
+  const absl::Status fault = bond->cards().empty() ? first_fault : bond->assemble();
+  return {config.device, std::move(bond), fault};
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, MacAddress mac,
                                                     const QueuePools& pool, std::uint16_t queues,
                                                     WithoutCard without_card) {
   const bool is_pci = config.is_pci_card();
-  const auto found = find_card(config.device);
-  const Card card = found.ok() ? *found : missing_card(config.device);
-  const std::string& name = card.address.empty() ? config.device : card.address;
-  auto device = is_pci ? open_card(found) : open_virtual_card(name);
+  auto [name, device, fault, has_interrupts] =
+      config.members ? open_bond(config) : open_device(config.device, config);
   const bool may_wait = is_pci && without_card == WithoutCard::kWait;
-  std::string absence;
-  if (!device.ok()) {
-    absence = cat("port nic ", name, ": ", message_of(device.status()));
-    if (!may_wait) {
-      return absl::Status(device.status().code(), absence);
-    }
-    device = Ethdev::absent(name, port_on(card), config.driver_arguments.value_or(""));
-  }
+  std::string absence = fault.ok() ? "" : cat("port nic ", name, ": ", message_of(fault));
+  if (!fault.ok() && !may_wait) return absl::Status(fault.code(), absence);
   // Virtual cards leave the checksum to the receiver's driver, and filter no VLANs.
-  return EthdevPort::create(*std::move(device),
+  return EthdevPort::create(std::move(device),
                             {.kind = "nic",
                              .device = name,
                              .mtu = config.mtu,
@@ -90,7 +120,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, Ma
                              .vlan = is_pci ? config.vlan : std::nullopt,
                              .absence = std::move(absence),
                              .may_wait = may_wait,
-                             .wants_interrupts = config.is_waited_on && card.driver == "vfio-pci",
+                             .wants_interrupts = config.is_waited_on && has_interrupts,
                              .card_descriptors = config.ring_slots,
                              .link = {.speed_mbps = config.speed_mbps,
                                       .negotiates = config.autonegotiation.value_or(true),

@@ -18,6 +18,7 @@
 #include "dataplane/base/add_counters.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/net/address.h"
+#include "drivers/bond_members.h"
 
 struct rte_mbuf;
 struct rte_mempool;
@@ -181,6 +182,7 @@ class Port {
   virtual std::uint32_t service(Nanos now) = 0;
 
   virtual bool is_link_up() const = 0;
+  virtual MemberStates member_states() const { return {}; }  // of a bond; any thread
   virtual MacAddress mac() const = 0;
   virtual const PortCapabilities& capabilities() const = 0;
   // Those of queue 0, and what only the port can count. Other lcores write those of their queues.

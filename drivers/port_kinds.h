@@ -44,7 +44,7 @@ struct PortKindRow {
   const char* arguments = "";
   std::uint32_t mtu_default = 9'000;
   // Below /ports/*, beside the keys that all kinds have.
-  std::array<std::string_view, 7> keys = {};
+  std::array<std::string_view, 8> keys = {};
   std::string_view required_key = {};  // one of `keys`
 
   constexpr bool has_key(std::string_view key) const {
@@ -110,7 +110,7 @@ inline constexpr std::array kPortKinds = {
                 .need = PortNeed::kCard,
                 .ethdev = "",
                 .mtu_default = 1'500,
-                .keys = {"device", "driver_arguments", "ring_slots", "speed_mbps",
+                .keys = {"device", "members", "driver_arguments", "ring_slots", "speed_mbps",
                          "autonegotiation", "fec", "pause_frames"},
                 .required_key = "device"},
     PortKindRow{.kind = PortKind::kUdp,

@@ -49,7 +49,9 @@ std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t lanes, std:
   for (const PortConfig& port : config.ports) {
     // An ethdev's descriptors hold a buffer each. Both directions may be full.
     const bool is_ethdev = row_of(port.kind).ethdev != nullptr;
-    if (is_ethdev) count += std::uint64_t{2} * port.ring_slots;
+    if (is_ethdev) count += std::uint64_t{2} * port.ring_slots * port.device_count();
+    // The bonding driver keeps three received LACP packets for each member, and one reply.
+    if (port.members) count += 4 * port.device_count();
     // A burst received and not yet looked at, one built and not yet taken.
     count += std::uint64_t{2} * (port.kind == PortKind::kUdp ? kSocketBurst : kPortBurst);
   }
@@ -117,10 +119,17 @@ std::vector<PoolPlan> plan_pools(const NodeConfig& config, const CpuPlan& cpus) 
 std::vector<MemoryDemand> plan_drivers(const NodeConfig& config, const CpuPlan& cpus,
                                        std::uint32_t pool_node, const MemorySizes& sizes) {
   std::map<std::uint32_t, std::uint64_t> bytes_by_node;
-  const auto cards =
-      static_cast<std::size_t>(std::ranges::count_if(config.ports, &PortConfig::is_pci_card));
-  for (std::size_t i = 0; i < cards; ++i) {
-    bytes_by_node[i < cpus.cards.size() ? cpus.cards[i].numa_node : pool_node] += sizes.card;
+  std::size_t card = 0;
+  for (const PortConfig& port : config.ports) {
+    if (!port.is_pci_card()) continue;
+    // The bonding driver makes a pool of LACP packets for each member, one for each transmit
+    // descriptor. It ends the process if that fails.
+    const std::uint64_t lacp_bytes =
+        port.members ? packet_pool_bytes(port.ring_slots * lanes_in(config, cpus) + 1, 192) : 0;
+    for (std::size_t i = 0; i < port.device_count(); ++i, ++card) {
+      bytes_by_node[card < cpus.cards.size() ? cpus.cards[card].numa_node : pool_node] +=
+          sizes.card + lacp_bytes;
+    }
   }
   const std::uint32_t main_node = cpus.placements.front().numa_node;
   if (main_node != pool_node) bytes_by_node[main_node] += sizes.eal;

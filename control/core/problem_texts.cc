@@ -32,6 +32,7 @@ bool concerns(const Problem& problem, NodeId self) {
 }
 
 std::string describe(const PortFault& fault, Nanos now) {
+  if (!fault.member.empty()) return absl::StrCat("port ", fault.index, ": member ", fault.member);
   const std::string age = describe_age(now - fault.since);
   if (!fault.is_silent)
     return absl::StrFormat("port %d is down for %s: messages take the other port", fault.index,

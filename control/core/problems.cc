@@ -60,9 +60,9 @@ class Finder : ProblemFinder {
       return;
     }
     find_gaps(self);
+    for (const PortFault& fault : local_.port_faults)
+      port_warning(fault.is_silent ? kPortSilent : kPortDown, self, describe(fault, now_), fault);
     if (local_.port_up) {
-      for (const PortFault& fault : local_.port_faults)
-        port_warning(fault.is_silent ? kPortSilent : kPortDown, self, describe(fault, now_), fault);
       find_own_link_problems(table_, local_, now_, problems_);
     } else {
       port_down(self, absl::StrCat(" for ", describe_age(now_ - local_.port_since)));

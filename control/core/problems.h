@@ -36,13 +36,15 @@ enum class ProblemSeverity : std::uint8_t { kWarning, kWrong };
 enum class ProblemSubject : std::uint8_t { kNode, kPort, kLink, kProgram, kConfig };
 const char* subject_name(ProblemSubject subject);  // "node"
 
-// A port that is down while the other one works, or one that sends and receives nothing.
+// A port that is down while the other one works, one that sends and receives nothing, or a bond's
+// member that is not active.
 struct PortFault {
   std::size_t index = 0;
   bool is_silent = false;  // otherwise it is down
   Nanos since;
   std::uint64_t packets_sent = 0;    // while it was silent
   std::uint64_t of_other_vlans = 0;  // packets that came, and were dropped
+  std::string member;                // its name, the cause and the fix; empty: it is the whole port
 };
 std::string describe(const PortFault& fault, Nanos now);  // without the node's name
 

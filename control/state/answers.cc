@@ -70,7 +70,7 @@ Json problem_json(const Problem& problem, const RestartCommands& restart_command
                {"mend", restart_commands.restart_command(problem.node, problem.restart)}};
   if (problem.port) {
     json["port_index"] = problem.port->index;
-    json["since_seconds"] = seconds_of(now - problem.port->since);
+    if (problem.port->member.empty()) json["since_seconds"] = seconds_of(now - problem.port->since);
   }
   return json;
 }
@@ -421,6 +421,15 @@ Json queues_json(const NodeReport::PortRow& port) {
   return queues;
 }
 
+Json members_json(const PortConfig& config, const NodeReport::PortRow& port, bool is_live) {
+  Json members = Json::array();
+  for (std::size_t i = 0; config.members && i < config.members->size(); ++i) {
+    members.push_back({{"device", (*config.members)[i]},
+                       {"state", is_live ? Json(row_of(port.members.at(i)).name) : Json()}});
+  }
+  return members;
+}
+
 // `index` is below kPortsMax and names a port of the configuration.
 Json port_json(const NodeModel& state, std::size_t index, const ProblemList& problems, Nanos now) {
   const LocalNodeConfig& local = state.config().local_node;
@@ -452,6 +461,7 @@ Json port_json(const NodeModel& state, std::size_t index, const ProblemList& pro
           {"drops", live(port_drops(state.report(), index))},
           {"waits", live(port_waits(port.statistics))},
           {"queues", is_live ? queues_json(port) : Json::array()},
+          {"members", members_json(config, port, is_live)},
           {"problems", problems.json([&](const Problem& problem) {
              // The first port lists what concerns them all.
              return problem.subject == ProblemSubject::kPort && problem.node == local.node_id &&

@@ -445,7 +445,7 @@ Summary NodeModel::summary(Nanos now) const {
   summary.config_version = config_version_;
   if (!has_report_) return summary;
   const NodeReport& report = *report_;
-  if (!report.are_ports_up()) summary.problems |= kProblemPortDown;
+  if (!report.are_ports_up() || !member_faults().empty()) summary.problems |= kProblemPortDown;
   if (std::ranges::any_of(port_faults(), &PortFault::is_silent))
     summary.problems |= kProblemPortSilent;
   if (are_buffers_low(report.buffers, report.buffers_free)) summary.problems |= kProblemBuffersLow;
@@ -529,6 +529,7 @@ LocalFacts NodeModel::local_facts() const {
   if (!has_report_) return facts;
   facts.port_up = report_->is_any_port_up();
   facts.port_faults = port_faults();
+  facts.port_faults.append_range(member_faults());
   facts.silent_paths = silent_paths();
   facts.port_since = report_->ports_since();
   facts.buffers = report_->buffers;

@@ -143,7 +143,8 @@ class NodeModel {
   Nanos last_moved() const { return has_report_ ? report_->time : attached_since(); }
 
   const LinkRates& link_rates(NodeId peer) const { return link_rates_[peer.value]; }
-  std::vector<PortFault> port_faults() const;  // none while all ports are down
+  std::vector<PortFault> port_faults() const;    // none while all ports are down
+  std::vector<PortFault> member_faults() const;  // of bonds
   std::vector<SilentPath> silent_paths() const;
   const PortRates& port_rates(std::size_t port) const { return port_rates_[port]; }
   const LoopRates& loop_rates(std::size_t loop) const { return loop_rates_[loop]; }

@@ -1,7 +1,9 @@
 // The part of NodeModel that watches the node's ports, and the paths that start at them.
 #include <algorithm>
+#include <ranges>
 
 #include "control/state/node_model.h"
+#include "dataplane/system/text.h"
 
 namespace ringroad::control {
 namespace {
@@ -61,6 +63,21 @@ std::vector<PortFault> NodeModel::port_faults() const {
            .since = silence.since,
            .packets_sent = silence.packets_sent,
            .of_other_vlans = port.statistics.packets_received - packets_taken(*report_, i)});
+    }
+  }
+  return faults;
+}
+
+std::vector<PortFault> NodeModel::member_faults() const {
+  std::vector<PortFault> faults;
+  for (std::size_t i = 0; i < std::min(report_->present_ports().size(), config_.ports.size());
+       ++i) {
+    const auto& members = config_.ports[i].members;
+    if (!members) continue;
+    for (const auto& [name, state] : std::views::zip(*members, report_->ports[i].members)) {
+      if (state == MemberState::kActive) continue;
+      faults.push_back(
+          {.index = i, .member = cat(name, " ", row_of(state).cause, "; ", row_of(state).fix)});
     }
   }
   return faults;

@@ -251,6 +251,21 @@ void check_power_of_two(std::string_view pointer, std::uint32_t value, ConfigFau
                                    value - below <= 2 * below - value ? below : 2 * below, "?"));
 }
 
+void check_members(const PortConfig& port, const std::string& pointer, ConfigFaults& faults) {
+  if (!port.members) return;
+  if (is_virtual_device(port.device)) {
+    faults.add(pointer + "/device", "names a virtual device; expected a name like \"bond0\"");
+  }
+  const std::vector<std::string>& members = *port.members;
+  for (auto member = members.begin(); member != members.end(); ++member) {
+    const std::string at = absl::StrCat(pointer, "/members/", member - members.begin());
+    if (is_virtual_device(*member)) faults.add(at, "is a virtual device; expected a PCI card");
+    if (std::find(members.begin(), member, *member) != member) {
+      faults.add(at, "is listed twice; expected each card once");
+    }
+  }
+}
+
 void check_port(const PortConfig& port, const Json& document, const std::string& pointer,
                 ConfigFaults& faults) {
   check_port_keys(document, pointer, port.kind, faults);
@@ -266,6 +281,7 @@ void check_port(const PortConfig& port, const Json& document, const std::string&
                                               "\" names no single station; expected a unicast MAC "
                                               "address, like \"02:52:52:00:00:01\""));
   }
+  check_members(port, pointer, faults);
   if (port.driver_arguments && is_virtual_device(port.device)) {
     faults.add(pointer + "/driver_arguments",
                "is for PCI cards; put a virtual device's arguments into its --vdev in /eal_extra");

@@ -110,8 +110,9 @@ struct PortConfig {  // /ports/*
   // pcap: a capture whose packets are received, and one of what is sent
   std::optional<std::string> read_file, write_file;
   // nic: a PCI address, the name of an interface on the card, or a device that eal_extra makes
-  std::string device;
-  std::optional<std::string> driver_arguments;  // nic: DPDK's devargs, "key=value,key=value"
+  std::string device;                               // with `members`, only the bond's name
+  std::optional<std::vector<std::string>> members;  // nic: the cards of an 802.3ad bond
+  std::optional<std::string> driver_arguments;      // nic: DPDK's devargs, "key=value,key=value"
   // nic: to match a switch port with fixed settings. The default of each is the driver's.
   std::optional<std::uint32_t> speed_mbps;
   std::optional<bool> autonegotiation, pause_frames;
@@ -120,6 +121,11 @@ struct PortConfig {  // /ports/*
   bool is_waited_on = false;
 
   bool is_pci_card() const { return kind == PortKind::kNic && !is_virtual_device(device); }
+  std::vector<std::string> pci_cards() const {
+    return is_pci_card() ? members.value_or(std::vector{device}) : std::vector<std::string>{};
+  }
+  // How many devices it has, each with rings of its own.
+  std::size_t device_count() const { return members ? members->size() : 1; }
 
   static void for_each_key(auto&& key) {
     key("kind", &PortConfig::kind);
@@ -142,6 +148,7 @@ struct PortConfig {  // /ports/*
     key("read_file", &PortConfig::read_file);
     key("write_file", &PortConfig::write_file);
     key("device", &PortConfig::device);
+    key("members", &PortConfig::members);
     key("driver_arguments", &PortConfig::driver_arguments);
     key("speed_mbps", &PortConfig::speed_mbps);
     key("autonegotiation", &PortConfig::autonegotiation);

@@ -263,6 +263,7 @@ class SplitPort::Part final : public Port {
   PortQueue& queue(std::uint16_t /*index*/) override { return queue_; }
   std::uint32_t service(Nanos now) override { return queue_.service(now); }
   bool is_link_up() const override { return queue_.is_link_up(); }
+  MemberStates member_states() const override { return port_.member_states(); }
   MacAddress mac() const override { return port_.mac(); }
   const PortCapabilities& capabilities() const override {
     return is_first_ ? port_.capabilities() : capabilities_;

@@ -375,6 +375,7 @@ void Node::report(NodeReport& out) const {
     row.is_up = one.is_up.load(std::memory_order_relaxed);
     row.mtu = static_cast<std::uint16_t>(one.port.capabilities().mtu);
     row.since = one.since;
+    row.members = one.port.member_states();
     row.statistics = one.port.statistics();
     row.queue_count = one.port.capabilities().is_relayed ? 0 : 1;
     row.queues.front() = one.wire.queue().statistics();

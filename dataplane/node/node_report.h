@@ -55,7 +55,8 @@ struct NodeReport {
     bool is_up = false;
     std::uint16_t mtu = 0;  // that the port took
     std::uint32_t queue_count = 0;
-    Nanos since;  // of is_up
+    Nanos since;             // of is_up
+    MemberStates members{};  // of a bond
     PortStatistics statistics;
     std::array<PortStatistics, kQueuesMax> queues;
 

@@ -105,7 +105,8 @@ struct Runtime::Impl {
     wanted.is_waited_on = config.cpu.idle_of_io() == IdlePolicy::kAdaptive;
     if (wanted.kind == PortKind::kNic && config.memory.buffers != 0) {
       // Each descriptor holds a buffer. Rings that took the whole pool would stop the node.
-      const std::size_t rings = 2 * (config.ports.size() + io_lcores - own_pools.size());
+      const std::size_t rings =
+          2 * (config.ports.size() + io_lcores - own_pools.size()) * wanted.device_count();
       while (wanted.ring_slots > 256 && rings * wanted.ring_slots + 512 > pools.of(0)->size + 1)
         wanted.ring_slots /= 2;
     }

@@ -32,11 +32,15 @@ const char* describe(IdlePolicy idle) {
 
 std::uint64_t speed_of(const PortConfig& port) {
   if (port.kind != PortKind::kNic) return interface_speed(port.interface);
-  if (port.speed_mbps) return *port.speed_mbps * std::uint64_t{1'000'000};
-  const auto card = find_card(port.device);
-  if (!card.ok()) return 0;
-  const std::uint64_t speed = card_speed(*card);
-  return speed != 0 ? speed : card_speed_max(*card);
+  if (port.speed_mbps) return *port.speed_mbps * std::uint64_t{1'000'000} * port.device_count();
+  std::uint64_t sum = 0;
+  for (const std::string& name : port.pci_cards()) {
+    const auto card = find_card(name);
+    if (!card.ok()) continue;
+    const std::uint64_t speed = card_speed(*card);
+    sum += speed != 0 ? speed : card_speed_max(*card);
+  }
+  return sum;
 }
 
 // Linux tells them only to processes with CAP_SYS_ADMIN (proc_pid_pagemap(5)).
@@ -58,22 +62,23 @@ absl::Status add_cards(const NodeConfig& node, EalCards& all, RuntimePlan& plan)
   if (!cards.ok()) return cards.status();
   auto next = cards->begin();
   for (const PortConfig& port : node.ports) {
-    if (!port.is_pci_card()) continue;
-    const Card& card = *next++;
-    if (!card.is_free_for_dpdk()) {
-      plan.cpus.warnings.push_back(cat(
-          port.device,
-          " is missing or not bound: the node starts on its other port; see ringroad port list"));
-    } else if (card.takes_physical_addresses()) {
-      all.untranslated = card;
+    for (const std::string& name : port.pci_cards()) {
+      const Card& card = *next++;
+      if (!card.is_free_for_dpdk()) {
+        plan.cpus.warnings.push_back(cat(name, " is missing or not bound: the node starts ",
+                                         port.members ? "without it" : "on its other port",
+                                         "; see ringroad port list"));
+      } else if (card.takes_physical_addresses()) {
+        all.untranslated = card;
+      }
+      if (card.address.empty()) continue;
+      std::string device = card.address;
+      if (port.driver_arguments) device += "," + *port.driver_arguments;
+      const bool is_chosen =
+          absl::StrContains(device + join(node.eal_extra, " "), "support-multi-driver");
+      if (!is_chosen && shares_i40e_with_kernel(card)) device += ",support-multi-driver=1";
+      all.devices.push_back(device);
     }
-    if (card.address.empty()) continue;
-    std::string device = card.address;
-    if (port.driver_arguments) device += "," + *port.driver_arguments;
-    const bool is_chosen =
-        absl::StrContains(device + join(node.eal_extra, " "), "support-multi-driver");
-    if (!is_chosen && shares_i40e_with_kernel(card)) device += ",support-multi-driver=1";
-    all.devices.push_back(device);
   }
   return absl::OkStatus();
 }

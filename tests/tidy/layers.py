@@ -19,7 +19,7 @@ BASE = ["dataplane/base"]
 # Descriptors, sockets, clocks, the service manager, text. For all but the pure folders.
 SYSTEM = BASE + ["dataplane/system"]
 # Plain data over base and net, read by every host that configures itself.
-CONFIG = ["dataplane/config/config.h", "drivers/port_kinds.h"]
+CONFIG = ["dataplane/config/config.h", "drivers/port_kinds.h", "drivers/bond_members.h"]
 # For programs that explain configurations, and reports of a node, to people.
 READING = CONFIG + ["dataplane/config", "dataplane/node/drops.h", "dataplane/node/node_metrics.h",
                     "dataplane/node/node_report.h", "dataplane/net"]

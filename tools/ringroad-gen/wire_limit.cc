@@ -17,8 +17,11 @@ constexpr std::uint32_t kMtuLeast = 576;          // RFC 791
 
 std::uint64_t speed_of_port(const PortConfig& port, const std::string& root) {
   if (port.kind != PortKind::kNic) return interface_speed(port.interface, root);
-  const auto card = find_card(port.device, root);
-  return card.ok() ? card_speed(*card, root) : 0;
+  std::uint64_t sum = 0;
+  for (const std::string& name : port.pci_cards()) {
+    if (const auto card = find_card(name, root); card.ok()) sum += card_speed(*card, root);
+  }
+  return sum;
 }
 
 }  // namespace

@@ -55,7 +55,7 @@ OF_THE_MACHINE = _keys("""
     /ports
     /ports/0 kind mac address prefix_length gateway prefix_length6 gateway6 vlan socket role id
     /ports/0 ring_slots buffer_bytes interface read_file write_file device driver_arguments
-    /ports/0 speed_mbps autonegotiation fec pause_frames dscp
+    /ports/0 speed_mbps autonegotiation fec pause_frames dscp members
     /cpu idle io_idle consensus_idle io_lcores io consensus control
     /memory mode buffers budget_mb
     /host socket group

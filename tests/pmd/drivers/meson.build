@@ -15,3 +15,7 @@ test('device_test', executable('device_test', 'device_test.cc', 'server_card_tes
     cpp_args: '-DALLOW_EXPERIMENTAL_API',  # rte_dev_event_callback_process
     dependencies: [drivers_dep, gtest_dep]),
   suite: 'pmd', protocol: 'gtest', timeout: 180)
+test('bond_test', executable('bond_test', 'bond_test.cc',
+    cpp_args: '-DALLOW_EXPERIMENTAL_API',  # rte_eth_fec_set
+    dependencies: [drivers_dep, gtest_dep, cxx.find_library('rte_net_ring')]),
+  suite: 'pmd', protocol: 'gtest', timeout: 180)

@@ -229,9 +229,10 @@ TEST(Config, TheSchemaNamesForEachKeyTheProgramsToRestart) {
   EXPECT_EQ(restart_for("/ports/0/mtu"), "ringroad-dataplane");
   EXPECT_EQ(restart_for("/host/socket"), "ringroad-dataplane and ringroad-control");
   EXPECT_EQ(restart_for("/host/group"), "ringroad-dataplane and ringroad-control");
-  for (const char* pointer : {"/eal_extra", "/eal_extra/0", "/host/group", "/control/group",
-                              "/control/remote/listen", "/ports/0/kind", "/ports/0/interface",
-                              "/ports/0/device", "/ports/0/driver_arguments", "/ports/1/socket"}) {
+  for (const char* pointer :
+       {"/eal_extra", "/eal_extra/0", "/host/group", "/control/group", "/control/remote/listen",
+        "/ports/0/kind", "/ports/0/interface", "/ports/0/device", "/ports/0/driver_arguments",
+        "/ports/1/socket", "/ports/0/members", "/ports/0/members/1"}) {
     EXPECT_TRUE(is_owner_only(pointer)) << pointer;
   }
   EXPECT_FALSE(is_owner_only("/host/socket"));
@@ -349,8 +350,14 @@ TEST(ConfigFaults, EachWrongValueIsNamedWithWhatWasExpected) {
        R"(n.json: /ports/0/mac: "02-00-00-00-00-01" is not a MAC address (like "02:52:52:00:00:01"))"},
       {"/ports/0/mac", R"("01:00:00:00:00:01")",
        R"(n.json: /ports/0/mac: "01:00:00:00:00:01" names no single station; expected a unicast MAC address, like "02:52:52:00:00:01")"},
+      {"/ports/0", R"({"kind": "nic", "device": "bond0", "members": ["eth0", "eth0"]})",
+       "n.json: /ports/0/members/1: is listed twice; expected each card once"},
+      {"/ports/0", R"({"kind": "nic", "device": "bond0", "members": ["net_vhost0"]})",
+       "n.json: /ports/0/members/0: is a virtual device; expected a PCI card"},
+      {"/ports/0", R"({"kind": "nic", "device": "net_bond", "members": ["eth0"]})",
+       R"(n.json: /ports/0/device: names a virtual device; expected a name like "bond0")"},
       {"/ports/0/sockte", R"("@x")",
-       R"(n.json: /ports/0/sockte: unknown key; did you mean "socket"? (known here: address, autonegotiation, buffer_bytes, device, driver_arguments, dscp, fec, gateway, gateway6, id, interface, kind, mac, mtu, pause_frames, prefix_length, prefix_length6, read_file, ring_slots, role, socket, speed_mbps, udp_checksum, vlan, write_file))"},
+       R"(n.json: /ports/0/sockte: unknown key; did you mean "socket"? (known here: address, autonegotiation, buffer_bytes, device, driver_arguments, dscp, fec, gateway, gateway6, id, interface, kind, mac, members, mtu, pause_frames, prefix_length, prefix_length6, read_file, ring_slots, role, socket, speed_mbps, udp_checksum, vlan, write_file))"},
       {"/nothing~1like~0it", "1",
        "n.json: /nothing~1like~0it: unknown key (known here: balance, cluster, cluster_nodes, "
        "consensus, "

@@ -228,11 +228,9 @@ TEST(Config, KeepsItsSocketsWhereTheEnvironmentSays) {
 }
 
 TEST(CardSettings, ArePrintedOnlyIfSetSoThatAnEarlierControlProcessReadsThem) {
-  const Json settings = {{"ring_slots", 4096},
-                         {"speed_mbps", 25000},
-                         {"autonegotiation", false},
-                         {"fec", "rs"},
-                         {"pause_frames", true}};
+  const Json settings = {{"ring_slots", 4096},       {"speed_mbps", 25000},
+                         {"autonegotiation", false}, {"fec", "rs"},
+                         {"pause_frames", true},     {"members", Json::array({"eth0", "eth1"})}};
   Json document = small();
   document["ports"][0] = {{"kind", "nic"}, {"device", "eth0"}};
   const Json unset = Json::parse(print_started_config(config_of(document)))["ports"][0];

@@ -325,6 +325,35 @@ TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
   EXPECT_TRUE(verdict_of(model).has(ProblemKind::kPortDown));
 }
 
+TEST(NodeModel, NamesTheMembersOfABondThatAreNotActiveAlsoWhileItIsDown) {
+  const auto report = std::make_unique<NodeReport>();
+  report->started = report->ports[0].since = report->time = monotonic_now();
+  report->port_count = 1;
+  NodeConfig config{.local_node = {.node_id = kOne}};
+  config.ports = {{.kind = PortKind::kNic, .device = "bond0", .members = {{"eth0", "eth1"}}}};
+  NodeModel model(config, report->time);
+  model.on_attached(report->time);
+  const auto verdict_with = [&](MemberState first, MemberState second) {
+    report->ports[0].members = {first, second};
+    report->ports[0].is_up = first == MemberState::kActive;
+    report->time = report->time + seconds(1);
+    model.on_reports(*report, host::ApplicationsReport{}, report->time);
+    model.tick(report->time);
+    return verdict_of(model);
+  };
+  EXPECT_TRUE(verdict_with(MemberState::kActive, MemberState::kActive).warnings.empty());
+  EXPECT_EQ(model.summary(report->time).problems & kProblemPortDown, 0);
+  const std::vector<std::string> no_partner = {
+      "node 1: port 0: member eth1 has a link, but the switch sends no LACP packets there; put its "
+      "switch port into the aggregation group, with LACP on"};
+  EXPECT_EQ(verdict_with(MemberState::kActive, MemberState::kNoPartner).warnings, no_partner);
+  EXPECT_EQ(verdict_of(model).unready, "");
+  EXPECT_NE(model.summary(report->time).problems & kProblemPortDown, 0) << "other nodes learn it";
+  const auto down = verdict_with(MemberState::kNoLink, MemberState::kNoPartner);
+  EXPECT_TRUE(down.unready.starts_with("node 1: its port is down"));
+  EXPECT_EQ(std::ranges::count(down.warnings, no_partner.front()), 1);
+}
+
 TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {
   report_.links[0].frame_bytes_max = report_.links[0].peer_frame_bytes_max = 8'972;
   report_.links[0].path_frame_bytes = 1'472;

@@ -316,6 +316,19 @@ TEST(MemoryPlan, ThePoolIsAtTheFirstCardAndEachDriverHasMemoryAtItsOwn) {
   EXPECT_EQ(nodes, (std::vector<std::uint32_t>{1, 0, 2}));
 }
 
+TEST(MemoryPlan, EachMemberOfABondHasItsRingsItsDriverAndAPoolForLacp) {
+  NodeConfig config = node_with_peers(1);
+  config.ports[0] = {.kind = PortKind::kNic, .ring_slots = 8'192, .device = "0000:3b:00.0"};
+  CpuPlan cpus = cpus_on({0});
+  cpus.cards = {{"0000:3b:00.0", 0}, {"0000:5e:00.0", 1}};
+  const MemoryPlan one = plan_memory(config, cpus);
+  config.ports[0].members = {"0000:3b:00.0", "0000:5e:00.0"};
+  const MemoryPlan two = plan_memory(config, cpus);
+  EXPECT_GE(two.pools[0].buffers, one.pools[0].buffers + 2 * 8'192);
+  ASSERT_EQ(two.drivers.size(), 2u);
+  EXPECT_GE(two.drivers[1].bytes, one.drivers[0].bytes + 8'193 * 512) << "a LACP buffer has 512";
+}
+
 TEST(MemoryPlan, AFrameFitsABufferThatADriverRoundsDown) {
   NodeConfig config = node_with_peers(1);
   for (std::uint32_t mtu = 1'280; mtu <= 9'700; ++mtu) {
