@@ -46,6 +46,14 @@ bool is_ice(const Card& card) {
          });
 }
 
+// The X710, XL710, XXV710 and X722 for which Linux has quirk_broken_intx_masking().
+bool cannot_mask_interrupt(const Card& card) {
+  const std::uint16_t id = card.device_id;
+  return card.vendor_id == kIntel &&
+         (id == 0x1572 || id == 0x1574 || (id >= 0x1580 && id <= 0x158b && id != 0x1582) ||
+          (id >= 0x37d0 && id <= 0x37d2));
+}
+
 // The driver takes ice.pkg, or ice-SERIAL.pkg. Debian's DPDK cannot read compressed ones.
 bool has_ice_package(const std::string& root) {
   for (const char* firmware : {"/lib/firmware/updates", "/lib/firmware"}) {
@@ -82,11 +90,35 @@ bool is_open_here(const std::string& path) {
 
 }  // namespace
 
+std::optional<CardFault> find_driver_fault(const Card& card, bool does_ena_poll,
+                                           const std::string& root) {
+  if (card.driver == "vfio-pci" || card.is_bifurcated()) return std::nullopt;
+  if (is_locked_down(root)) {
+    return CardFault{cat("the kernel is locked down, and lets no program map ", card.address,
+                         " through ", card.driver),
+                     "turn Secure Boot off, or use a machine with an IOMMU"};
+  }
+  if (card.driver != "uio_pci_generic") return std::nullopt;
+  constexpr char kUseIgbUio[] =
+      "    or: sudo apt install dpdk-kmods-dkms && sudo modprobe igb_uio, and bind it again";
+  if (cannot_mask_interrupt(card)) {
+    return CardFault{cat("uio_pci_generic refuses ", card.address,
+                         ", because Intel's 700 series cannot mask its legacy interrupt"),
+                     cat(kIommuMend, kUseIgbUio)};
+  }
+  if (card.vendor_id == kAmazon && !does_ena_poll) {
+    return CardFault{cat(card.address, " (ena) gets no interrupts through uio_pci_generic"),
+                     cat("with DPDK 24.11 or later, set the port's driver_arguments to "
+                         "\"control_path_poll_interval=500\"",
+                         kUseIgbUio)};
+  }
+  return std::nullopt;
+}
+
 std::optional<CardFault> find_machine_fault(const Card& card, std::string_view arguments,
                                             const std::string& root) {
   const auto has_argument = [&](std::string_view key) { return arguments.find(key) != key.npos; };
-  const bool is_vfio = card.driver == "vfio-pci";
-  if (is_vfio && !card.group_blockers.empty()) {
+  if (card.driver == "vfio-pci" && !card.group_blockers.empty()) {
     return CardFault{cat(card.group_blockers.front().name, " is in the IOMMU group of ",
                          card.address, ": DPDK gets the card once that is free, too"),
                      card.group_blockers.front().mend};
@@ -101,20 +133,7 @@ std::optional<CardFault> find_machine_fault(const Card& card, std::string_view a
                   "non-free-firmware",
             "    or set the port's driver_arguments to \"safe-mode-support=1\"")};
   }
-  if (!is_vfio && !card.is_bifurcated() && is_locked_down(root)) {
-    return CardFault{cat("the kernel is locked down, and lets no program map ", card.address,
-                         " through ", card.driver),
-                     "turn Secure Boot off, or use a machine with an IOMMU"};
-  }
-  if (card.vendor_id == kAmazon && card.driver == "uio_pci_generic" &&
-      !has_argument("control_path_poll_interval")) {
-    return CardFault{cat(card.address, " (ena) gets no interrupts through uio_pci_generic"),
-                     cat("with DPDK 24.11 or later, set the port's driver_arguments to "
-                         "\"control_path_poll_interval=500\"    or: sudo apt install "
-                         "dpdk-kmods-dkms && sudo driverctl set-override ",
-                         card.address, " igb_uio")};
-  }
-  return std::nullopt;
+  return find_driver_fault(card, has_argument("control_path_poll_interval"), root);
 }
 
 std::optional<CardFault> find_access_fault(const Card& card, const std::string& root) {

@@ -18,8 +18,17 @@ struct CardFault {
   std::string fix;
 };
 
-// What stops every process: a shared IOMMU group, missing firmware, a locked-down kernel, or a
-// driver that does not work on uio. `arguments` contains the card's driver arguments.
+inline constexpr char kIommuMend[] =
+    "enable VT-d or AMD-Vi in the firmware, and start the kernel with intel_iommu=on or "
+    "amd_iommu=on";
+
+// Why the card cannot work with the kernel driver that it names, which it need not have yet.
+// `does_ena_poll`: DPDK's ena driver runs without interrupts.
+std::optional<CardFault> find_driver_fault(const Card& card, bool does_ena_poll,
+                                           const std::string& root = "");
+
+// What stops every process: a shared IOMMU group, missing firmware, or find_driver_fault().
+// `arguments` contains the card's driver arguments.
 std::optional<CardFault> find_machine_fault(const Card& card, std::string_view arguments,
                                             const std::string& root = "");
 

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <vector>
 
 namespace ringroad {
 
@@ -25,6 +26,22 @@ class PlantedCards {
     plant_link(device + "/net/" + interface + "/device", "../../../" + address);
     plant_link("/sys/class/net/" + interface,
                "../../devices/pci0000:00/" + address + "/net/" + interface);
+  }
+  // `mode` as the kernel writes it: "802.3ad 4". `members` are interfaces.
+  void plant_bond(const std::string& name, const std::string& mode,
+                  const std::vector<std::string>& members) const {
+    const std::string folder = "/sys/class/net/" + name;
+    std::string list;
+    for (const std::string& member : members) {
+      list += member + " ";
+      plant_link("/sys/class/net/" + member + "/master", root_ + folder);
+    }
+    plant(folder + "/address", "52:54:00:00:00:01\n");
+    plant(folder + "/mtu", "9000\n");
+    plant(folder + "/bonding/mode", mode + "\n");
+    plant(folder + "/bonding/slaves", list + "\n");
+    plant(folder + "/bonding/miimon", "100\n");
+    plant(folder + "/bonding/lacp_rate", "fast 1\n");
   }
   // Puts another device into the card's IOMMU group.
   void plant_neighbour(const std::string& address, const std::string& other) const {

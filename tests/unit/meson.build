@@ -188,7 +188,7 @@ unit_programs = {
     'dependencies': [cli_dep, control_dep],
     'tests': {
       'cli': ['tools/cli', ['card_binding', 'draw', 'trace_table', 'byzantine', 'pcapng',
-        'registry_backup', 'remote', 'tar', 'tree', 'words']],
+        'rebinding', 'registry_backup', 'remote', 'tar', 'tree', 'words']],
       'doctor': ['tools/doctor', ['certificate', 'machine', 'node', 'surroundings']],
     },
   },

@@ -27,7 +27,9 @@ class Card:
 def choose(build: str, options: Options) -> Card:
     """Changes nothing. Without --address, the node takes over the address of the interface."""
     name = options["--device"]
-    cards = programs.cli(build, "port", "list")["cards"]
+    listed = programs.cli(build, "port", "list")
+    cards = listed["cards"] + [bond | {"address": bond["name"], "interfaces": [bond["name"]]}
+                               for bond in listed["bonds"]]
     card = next((one for one in cards if name in (one["address"], *one["interfaces"])), None)
     if not card:
         raise Failed(f"--device: this machine has no card {name}", "ringroad port list", code=2)
@@ -36,6 +38,8 @@ def choose(build: str, options: Options) -> Card:
                      "use sudo. A user's node has to leave first, and join again as root")
     if not card["can_bind"]:
         programs.cli(build, "port", "bind", card["address"], "--dry-run")  # says why
+    if card["note"] and not card["is_bound"] and "--driver-arguments" not in options:
+        raise Failed(f"--device: {card['note']}")  # the node would not start on it
     of_kernel = addresses.of_machine()
     former = next((one for one in of_kernel
                    if one.interface in card["interfaces"] and not card["is_bound"]), None)
@@ -49,6 +53,8 @@ def choose(build: str, options: Options) -> Card:
             raise Failed(f"--address: {other.interface} has {other.ip}",
                          "a node on a card needs an address of its own", code=2)
     port = {"kind": "nic", "device": card["address"]}
+    if "members" in card:  # neighbours and the provider's filters know the bond's MAC address
+        port |= {"members": card["members"], "mac": card["mac"]}
     if "/" in text or former:
         port["prefix_length"] = (former.prefix_length if former and "/" not in text
                                  else address.network.prefixlen)

@@ -59,7 +59,8 @@ OPTIONS: dict[str, list[tuple[str, Kind, str]]] = {"init, join, invite, restart"
      "serve NATS clients there, with TLS; the certificate renews itself"),
     ("--zone NAME", A_NAME, "this machine's zone"),
     ("--region NAME", A_NAME, "this machine's region"),
-    ("--device CARD", A_WORD, "bypass the kernel: bind this card, reserve hugepages (needs root)"),
+    ("--device CARD", A_WORD, "bypass the kernel: bind this card or 802.3ad bond, and reserve "
+     "hugepages (needs root)"),
     ("--driver-arguments KEY=VALUE,...", A_WORD, "with --device: options for its DPDK driver"),
     ("--gateway IP", AN_ADDRESS, "with --device: the router toward nodes in other networks"),
     ("--mtu BYTES", range(576, 9001), "the largest packet (default: 1500, or the cluster's)"),

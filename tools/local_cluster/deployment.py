@@ -75,7 +75,7 @@ class Deployment:
     is_migrating: bool = False  # the copies that migrate makes may exist
     authority: str = ""  # the hash in the token that it has joined by
     waits_for: str = ""  # in JSON, the step that other voters have to take; see consent.py
-    card: str = ""  # the PCI address of the node's card
+    card: str = ""  # the PCI address of the node's card, or the name of its bond
     bound_card: bool = False  # by this program
     card_address: str = ""  # "ADDRESS/PREFIX dev INTERFACE", if the kernel had one there
     # The marker does not have the fields below.

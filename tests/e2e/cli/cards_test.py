@@ -217,6 +217,30 @@ def test_a_card_without_an_iommu_takes_rights_that_the_node_asks_for(scene):
         shutil.rmtree(f"{device}/iommu_group", ignore_errors=True)
 
 
+def test_a_failed_bind_gives_the_interface_its_addresses_back(scene):
+    machine = Machine(scene)
+    machine.write("bin/driverctl", DRIVERCTL.format(calls=scene.path("calls"))
+                  + '[ "$1" = unset-override ] || { rm "$device/driver"; exit 1; }\n')
+    machine.write("bin/ip", f'#!/bin/sh\necho "$*" >>{scene.path("calls")}\n')
+    os.chmod(scene.path("bin/ip"), 0o755)
+    assert "is as it was before" in " ".join(machine.port("bind", "eth1", code=1).split())
+    assert machine.calls()[1:] == [f"unset-override {ADDRESSES['eth1']}",
+                                   "address replace 10.2.0.1/24 dev eth1", "link set dev eth1 up"]
+
+
+def test_a_bond_starts_with_the_members_that_are_bound(scene):
+    machine = Machine(scene)
+    port = {"kind": "nic", "device": "bond0", "members": list(ADDRESSES.values())}
+    node = (harness.programs.DATAPLANE, "--config", scene.config(1, (), ports=[port]))
+    refused = machine.run(*node, "--plan")
+    assert refused.code == 1 and "ringroad port bind" in refused.text(), refused.tail()
+    machine.set_driver("eth1", "vfio-pci")
+    text = " ".join(machine.run(*node, "--plan").text().split())
+    assert "0000:3b:00.0 is missing or not bound: the node starts without it" in text, text
+    machine.set_driver("eth0", "vfio-pci")
+    assert "-a 0000:3b:00.0 -a 0000:3b:00.1 " in machine.run(*node, "--print-eal").text()
+
+
 def test_a_driverctl_that_is_missing_or_fails_is_told(scene):
     machine = Machine(scene)
     machine.write("bin/driverctl", "#!/bin/sh\necho no such driver >&2\nexit 1\n")

@@ -1,4 +1,5 @@
-// `ringroad port list`: the machine's network cards, and whether each can be bound. Needs no node.
+// `ringroad port list`: the machine's cards and bonds, and whether each can be bound. Needs no
+// node.
 #pragma once
 
 #include <string>

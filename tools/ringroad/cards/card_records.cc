@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "absl/strings/str_replace.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "drivers/host_traffic.h"
@@ -39,7 +40,40 @@ std::string drop_in_for(const CardBinding& binding) {
       binding.address, "/driver | grep -qE \"vfio|uio\"'\n");
 }
 
+constexpr char kNodeDropIns[] = "/etc/systemd/system/ringroad-dataplane@.service.d";
+
+std::string bond_drop_in(const std::string& name) {
+  return cat(kNodeDropIns, "/bond-", name, ".conf");
+}
+
+// At each boot, the network configuration gives the bond its addresses again, and those members
+// that keep their kernel driver.
+std::string drop_in_for(const KernelBond& bond) {
+  std::error_code ignored;
+  const std::string program = std::filesystem::read_symlink("/proc/self/exe", ignored);
+  return cat(
+      "# Written by \"ringroad port bind\": take the bond from the kernel again after a reboot.\n"
+      "[Service]\n"
+      "ExecStartPre=-+\"",
+      absl::StrReplaceAll(program, {{"%", "%%"}}), "\" port bind ", bond.name, "\n");
+}
+
 }  // namespace
+
+absl::Status record_bond(const KernelBond& bond, const std::string& root) {
+  absl::Status status = make_public_folder(root + kCardNamesFolder);
+  status.Update(make_public_folder(root + kNodeDropIns));
+  if (!status.ok()) return status;
+  return replace_files({{root + bond_record_file(bond.name), bond_record_text(bond), 0644},
+                        {root + bond_drop_in(bond.name), drop_in_for(bond), 0644}});
+}
+
+void forget_bond(const std::string& name, const std::string& root) {
+  std::error_code ignored;  // the folder may hold others' files
+  std::filesystem::remove(root + bond_drop_in(name), ignored);
+  std::filesystem::remove(root + kNodeDropIns, ignored);
+  std::filesystem::remove(root + bond_record_file(name), ignored);
+}
 
 absl::Status record_binding(const CardBinding& binding, const std::string& root) {
   const std::string folder =

@@ -8,9 +8,8 @@
 
 #include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/cards/card_binding.h"
 #include "tools/ringroad/cards/card_list.h"
-#include "tools/ringroad/cards/card_records.h"
+#include "tools/ringroad/cards/rebinding.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/terminal/draw.h"
@@ -36,6 +35,17 @@ std::uint64_t sum_of(const json& counts) {
 
 std::string byte_rate_text(std::optional<double> per_second) {
   return per_second ? bytes_text(per_second) + "/s" : "-";
+}
+
+std::string members_text(const json& port, const Look& look) {
+  std::vector<std::string> members;
+  for (const json& member : list_of(port, "members")) {
+    members.push_back(cat(text_of(member, "device"), " ", or_dash(text_of(member, "state"))));
+  }
+  if (members.empty()) return "";
+  return wrapped(cat("port ", count_of(port, "index"), " members: ", join(members, ", ")),
+                 look.columns, "  ") +
+         "\n";
 }
 
 std::string ports_text(const json& answer, const Look& look) {
@@ -69,6 +79,7 @@ std::string ports_text(const json& answer, const Look& look) {
   std::string reasons, problems;
   for (const json& port : ports) {
     problems += problems_text(port, look);
+    reasons += members_text(port, look);
     for (const auto& [key, word] : {std::pair{"drops", "dropped: "}, {"waits", "put off: "}}) {
       if (sum_of(child_of(port, key)) == 0) continue;
       reasons += wrapped(cat("port ", count_of(port, "index"), " ", word, counts_text(port, key)),
@@ -104,26 +115,32 @@ absl::StatusOr<ExitCode> show_ports(Session& session, const Given& given) {
 
 // ---- bind, unbind ----
 
-absl::Status run_program(const std::vector<std::string>& command) {
+absl::Status run_program(const CommandLine& command) {
   const auto code = run_and_wait(command);
   if (!code.ok()) {
-    return absl::FailedPreconditionError(
-        cat(message_of(code.status()), "; fix: sudo apt install ", command[0]));
+    return absl::FailedPreconditionError(cat(message_of(code.status()), "; fix: sudo apt install ",
+                                             command[0] == "ip" ? "iproute2" : command[0]));
   }
   if (*code == 0) return absl::OkStatus();
   return absl::FailedPreconditionError(cat(join(command, " "), ": failed; see its message above"));
 }
 
-// Also for a card that is bound already: driverctl keeps no records.
+// The records include drop-ins.
+absl::Status reload_units() {
+  if (access("/run/systemd/system", F_OK) != 0) return absl::OkStatus();
+  return run_program({"systemctl", "daemon-reload"});
+}
+
+absl::Status only_root(const std::string& device) {
+  return absl::PermissionDeniedError(
+      cat(device, ": only root may bind it; fix: the same with sudo"));
+}
+
 absl::Status change_binding(const CardBinding& binding) {
   if (binding.command.empty() && !binding.card.is_bifurcated() && Advice().is_in_container())
     return absl::OkStatus();
-  const bool goes_to_dpdk = !binding.driver.empty();
-  absl::Status status = goes_to_dpdk ? record_binding(binding) : absl::OkStatus();
-  if (status.ok() && !binding.command.empty()) status = run_program(binding.command);
-  if (status.ok() && !goes_to_dpdk) status = record_binding(binding);
-  if (!status.ok() || access("/run/systemd/system", F_OK) != 0) return status;
-  return run_program({"systemctl", "daemon-reload"});
+  const absl::Status status = rebind(binding, run_program);
+  return status.ok() ? reload_units() : status;
 }
 
 // Does what was planned, or says what it would be.
@@ -133,10 +150,7 @@ absl::StatusOr<ExitCode> carry_out(Session& session, const Given& given,
   const bool is_done = !given.has("--dry-run") && !binding->command.empty();
   const bool records =
       !given.has("--dry-run") && binding->cut_off == CardBinding::Override::kRecord;
-  if ((is_done || records) && geteuid() != 0) {
-    return absl::PermissionDeniedError(
-        cat(binding->address, ": only root may bind it; fix: the same with sudo"));
-  }
+  if ((is_done || records) && geteuid() != 0) return only_root(binding->address);
   if (!given.has("--dry-run") && geteuid() == 0) {
     if (absl::Status status = change_binding(*binding); !status.ok()) return status;
   }
@@ -150,14 +164,38 @@ absl::StatusOr<ExitCode> carry_out(Session& session, const Given& given,
                        text + "\n");
 }
 
+// The same for a bond. Each start of a node binds it again, which mostly changes nothing.
+absl::StatusOr<ExitCode> carry_out_for_bond(Session& session, const Given& given,
+                                            const absl::StatusOr<BondBinding>& binding) {
+  if (!binding.ok()) return binding.status();
+  const bool is_dry = given.has("--dry-run"), changes = !is_dry && !binding->is_done();
+  if (changes && geteuid() != 0) return only_root(binding->bond.name);
+  if (!is_dry && geteuid() == 0) {
+    absl::Status status = rebind(*binding, run_program);
+    if (changes) status.Update(reload_units());
+    if (!status.ok()) return status;
+  }
+  std::string lines;
+  for (const CommandLine& command : binding->commands()) lines += join(command, " ") + "\n";
+  return session.print(
+      {{"schema_version", 1},
+       {"device", binding->bond.name},
+       {"commands", binding->commands()},
+       {"is_done", changes}},
+      is_dry && !binding->is_done() ? lines : cat(binding->bond.name, " ", binding->text, "\n"));
+}
+
 absl::StatusOr<ExitCode> bind_card(Session& session, const Given& given) {
   absl::Status local = session.require_local("cards are bound by their own machine");
   if (!local.ok()) return local;
   const auto without_iommu =
       given.has("--no-iommu") ? WithoutIommu::kAllowed : WithoutIommu::kOnlyInGuests;
-  return carry_out(
-      session, given,
-      plan_bind(given.text("DEVICE"), given.has("--yes-cut-me-off"), "", without_iommu));
+  const bool may_cut_off = given.has("--yes-cut-me-off");
+  if (const auto bond = find_bond(given.text("DEVICE"))) {
+    return carry_out_for_bond(session, given,
+                              plan_bond_bind(*bond, may_cut_off, "", without_iommu));
+  }
+  return carry_out(session, given, plan_bind(given.text("DEVICE"), may_cut_off, "", without_iommu));
 }
 
 absl::StatusOr<ExitCode> show_cards(Session& session, const Given& /*given*/) {
@@ -170,13 +208,15 @@ absl::StatusOr<ExitCode> show_cards(Session& session, const Given& /*given*/) {
 absl::StatusOr<ExitCode> unbind_card(Session& session, const Given& given) {
   absl::Status local = session.require_local("cards are bound by their own machine");
   if (!local.ok()) return local;
+  if (const auto bond = find_bond(given.text("DEVICE")))
+    return carry_out_for_bond(session, given, plan_bond_unbind(*bond));
   return carry_out(session, given, plan_unbind(given.text("DEVICE")));
 }
 
 }  // namespace
 
 std::vector<Command> port_commands() {
-  const Argument device = {"DEVICE", "a PCI address, or an interface on the card"};
+  const Argument device = {"DEVICE", "a PCI address, an interface on the card, or an 802.3ad bond"};
   const Option dry_run = {"--dry-run", "print the command without running it"};
   return {
       {.path = "port show",
@@ -189,7 +229,7 @@ std::vector<Command> port_commands() {
        .run = show_ports,
        .is_view = true},
       {.path = "port list",
-       .summary = "Lists this machine's network cards. Needs no running node.",
+       .summary = "Lists this machine's network cards and bonds. Needs no running node.",
        .details =
            "NUMA is the card's NUMA node, and IOMMU its IOMMU group. BIND shows whether port bind "
            "would accept the card; \"done\" means that it is ready for a node to use.",
@@ -201,7 +241,9 @@ std::vector<Command> port_commands() {
        .details = "Removes the card's kernel interfaces. The binding persists across reboots. "
                   "Cards that DPDK shares with the kernel (mlx5, mlx4, mana) keep their driver, "
                   "but a node takes their traffic; for them, it records --yes-cut-me-off. A "
-                  "virtual machine without an IOMMU uses uio_pci_generic instead of vfio-pci.",
+                  "virtual machine without an IOMMU uses uio_pci_generic instead of vfio-pci. "
+                  "For a bond, it binds all members and removes the bond's addresses. A bind that "
+                  "fails is undone.",
        .arguments = {device},
        .options = {{"--yes-cut-me-off",
                     "bind even if the card carries the default route or an SSH session"},
@@ -212,7 +254,7 @@ std::vector<Command> port_commands() {
                     {"ringroad port bind eth1 --dry-run", "show what would be done"}},
        .run = bind_card},
       {.path = "port unbind",
-       .summary = "Returns a network card to its kernel driver.",
+       .summary = "Returns a network card to its kernel driver, or its members to a bond.",
        .arguments = {device},
        .options = {dry_run},
        .examples = {{"ringroad port unbind 0000:3b:00.0", "undo port bind"}},

@@ -27,12 +27,14 @@ std::string reserve_mend(const Machine& machine, const std::vector<MemoryDemand>
 // False if each card of the node can have `bytes` of locked memory.
 bool say_card_memlock(const Machine& machine, std::uint64_t bytes, Findings& findings) {
   for (const PortConfig& port : machine.config()->ports) {
-    if (!port.is_pci_card()) continue;
-    const Card card = find_card(port.device, machine.real("")).value_or(Card{});
-    const auto fault = find_memlock_fault(card, bytes, machine.process_folder(), machine.real(""));
-    if (!fault) continue;
-    findings.wrong(fault->cause, fault->fix);
-    return true;
+    for (const std::string& name : port.pci_cards()) {
+      const Card card = find_card(name, machine.real("")).value_or(Card{});
+      const auto fault =
+          find_memlock_fault(card, bytes, machine.process_folder(), machine.real(""));
+      if (!fault) continue;
+      findings.wrong(fault->cause, fault->fix);
+      return true;
+    }
   }
   return false;
 }

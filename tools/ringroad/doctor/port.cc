@@ -7,6 +7,7 @@
 #include "drivers/card.h"
 #include "drivers/card_checks.h"
 #include "drivers/host_traffic.h"
+#include "drivers/kernel_bond.h"
 #include "drivers/udp/socket.h"
 #include "hugepages/bundled_drivers.h"
 #include "tools/ringroad/cards/card_binding.h"
@@ -188,15 +189,17 @@ bool say_netvsc(const Machine& machine, const Card& card, Findings& findings) {
   return false;
 }
 
-void check_card(const Machine& machine, const PortConfig& port, const std::string& at,
-                Findings& findings) {
-  if (is_virtual_device(port.device)) {
-    return findings.ok(port.device, ", a virtual device that /eal_extra makes");
-  }
-  const auto card = find_card(port.device, machine.real(""));
+// `key` has the card's name: "/ports/0/device".
+void check_card(const Machine& machine, const PortConfig& port, const std::string& name,
+                const std::string& key, Findings& findings) {
+  if (is_virtual_device(name)) return findings.ok(name, ", a virtual device that /eal_extra makes");
+  const auto card = find_card(name, machine.real(""));
   if (!card.ok()) {
     return findings.wrong(std::string(card.status().message()),
-                          cat("set ", at, "/device to one of: ringroad port list    or: lspci -D"));
+                          cat("set ", key, " to one of: ringroad port list    or: lspci -D"));
+  }
+  if (const auto fault = port.members ? find_member_fault(*card, machine.real("")) : std::nullopt) {
+    return findings.wrong(fault->cause, fault->fix);
   }
   const std::string driver = card->driver.empty() ? "no driver" : card->driver;
   if (!card->is_free_for_dpdk()) {
@@ -285,7 +288,10 @@ void check_port(const Machine& machine, Findings& findings) {
         check_tap(machine, port, findings);
         break;
       case PortNeed::kCard:
-        check_card(machine, port, at, findings);
+        for (std::size_t n = 0; n < port.device_count(); ++n) {
+          check_card(machine, port, port.members ? (*port.members)[n] : port.device,
+                     port.members ? cat(at, "/members/", n) : at + "/device", findings);
+        }
         break;
       case PortNeed::kFiles:
         check_files(machine, port, at, findings);

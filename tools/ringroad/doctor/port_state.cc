@@ -72,11 +72,10 @@ void explain_silence(const Machine& machine, std::size_t index, double seconds,
                      Findings& findings) {
   if (!machine.config() || index >= machine.config()->ports.size()) return;
   const PortConfig& port = machine.config()->ports[index];
-  if (port.is_pci_card()) {
-    const Card card = find_card(port.device, machine.real("")).value_or(Card{});
+  if (!port.is_pci_card() && port.interface.empty()) return;  // no switch is involved
+  for (const std::string& name : port.pci_cards()) {
+    const Card card = find_card(name, machine.real("")).value_or(Card{});
     if (card.has_iommu) check_iommu_faults(machine, card, seconds, findings);
-  } else if (port.interface.empty()) {
-    return;  // no switch is involved
   }
   const std::string at = cat("/ports/", index);
   if (port.vlan) {
@@ -86,7 +85,7 @@ void explain_silence(const Machine& machine, std::size_t index, double seconds,
     findings.warning("it takes only packets without a VLAN tag",
                      cat("if the switch or the peers use a VLAN, set ", at, "/vlan"));
   }
-  if (!port.mac) return;
+  if (!port.mac || port.members) return;  // a bond keeps the one that it had
   findings.warning(
       "it has a configured MAC address, which clouds and hosts of virtual functions may block",
       cat("use the card's own address in ", at, "/mac, or remove that key"));
@@ -102,9 +101,9 @@ void check_port_state(const Machine& machine, Findings& findings) {
     const std::uint64_t index = count_of(problem, "port_index");
     const std::string name = text_of(problem, "name");
     findings.subject(cat("port ", index));
-    if (name == "port_down") {  // the other port works
+    if (name == "port_down") {  // the other port works, or it is about a bond's member
       findings.warning(lines_of(problem, "text"),
-                       "check its cable and its card: ringroad port list");
+                       "check its cable, its switch port and its card: ringroad port list");
     } else {
       findings.wrong(lines_of(problem, "text"), fix_of_problem(problem));
     }

@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <rte_version.h>
 
 #include <string>
 
@@ -48,6 +49,13 @@ class CardBindingTest : public ::testing::Test {
   }
   std::string refusal(const std::string& device) const {
     return std::string(plan_bind(device, false, cards_.root()).status().message());
+  }
+
+  void plant_without_iommu(const std::string& vendor, const std::string& device) const {
+    const std::string folder = std::string("/sys/devices/pci0000:00/") + kCard;
+    std::filesystem::remove_all(cards_.root() + folder + "/iommu_group");
+    cards_.plant(folder + "/vendor", vendor + "\n");
+    cards_.plant(folder + "/device", device + "\n");
   }
 
   const TemporaryDirectory directory_;
@@ -201,6 +209,31 @@ TEST_F(CardBindingTest, AGuestThatHasNoIommuGetsUio) {
   EXPECT_THAT(plan_bind(kCard, false, cards_.root())->command, to_uio);
   cards_.plant("/sys/firmware/acpi/tables/DMAR", "");
   EXPECT_THAT(refusal(kCard), HasSubstr("intel_iommu=on")) << "this one has it turned off";
+}
+
+TEST_F(CardBindingTest, AnXxv710WithoutAnIommuIsBoundOnlyToIgbUio) {
+  plant_without_iommu("0x8086", "0x158b");
+  const auto bind = [&] { return plan_bind(kCard, false, cards_.root(), WithoutIommu::kAllowed); };
+  EXPECT_FALSE(bind().ok());
+  EXPECT_THAT(refusal(kCard), HasSubstr("uio_pci_generic refuses 0000:3b:00.0"));
+  EXPECT_THAT(refusal(kCard), testing::AllOf(HasSubstr("intel_iommu=on"), HasSubstr("igb_uio")));
+  EXPECT_THAT(refusal(kCard), Not(HasSubstr("--no-iommu"))) << "that would not help";
+  cards_.plant("/sys/module/igb_uio/refcnt", "0\n");
+  EXPECT_THAT(refusal(kCard), HasSubstr("--no-iommu"));
+  EXPECT_THAT(bind().value().command, ElementsAre("driverctl", "set-override", kCard, "igb_uio"));
+  plant_without_iommu("0x8086", "0x10fb");
+  EXPECT_EQ(bind().value().driver, "uio_pci_generic") << "an 82599 does not need it";
+}
+
+TEST_F(CardBindingTest, UioIsRefusedWhereNoSettingOfThePortCouldHelp) {
+  cards_.plant("/proc/cpuinfo", "flags\t: fpu hypervisor avx2\n");
+  plant_without_iommu("0x1d0f", "0xec20");
+  EXPECT_EQ(refusal(kCard).contains("(ena) gets no interrupts"),
+            RTE_VERSION < RTE_VERSION_NUM(24, 11, 0, 0));
+  cards_.plant("/sys/module/igb_uio/refcnt", "0\n");
+  EXPECT_EQ(plan_bind(kCard, false, cards_.root()).value().driver, "igb_uio");
+  cards_.plant("/sys/kernel/security/lockdown", "none [integrity] confidentiality\n");
+  EXPECT_THAT(refusal(kCard), HasSubstr("Secure Boot"));
 }
 
 TEST_F(CardBindingTest, AnInterfaceNamesItsCardUntilThatIsUnbound) {

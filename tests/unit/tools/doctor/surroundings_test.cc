@@ -117,6 +117,19 @@ TEST_F(Doctor, WantsACardThatDpdkMayDrive) {
   expect("port 0", kOk, "bound to mlx5_core, which DPDK works beside");
 }
 
+TEST_F(Doctor, ChecksEachMemberOfABond) {
+  config().ports[0] = {.kind = PortKind::kNic,
+                       .mtu = 1'500,
+                       .device = "bond0",
+                       .members = {{"0000:3b:00.0", "0000:3b:00.1"}}};
+  cards().plant_card("0000:3b:00.0", "vfio-pci", "");
+  expect("port 0", kWrong, "is no network card of this machine", "set /ports/0/members/1 to");
+  cards().plant_card("0000:3b:00.1", "mlx5_core", "eth1");
+  cards().plant_bond("bond0", "802.3ad 4", {"eth1"});
+  expect("port 0", kWrong, "0000:3b:00.1 is still a member of the kernel's bond",
+         "sudo ringroad port bind bond0");
+}
+
 TEST_F(Doctor, NamesTheSecondPortWhereThatIsWrong) {
   config().ports.push_back({.kind = PortKind::kNic, .mtu = 1'500, .device = "eth5"});
   expect("port 0", kOk, "eth9 is up");
