@@ -4,7 +4,7 @@
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long-{sim,e2e,gateway} benchmarks clang-full thread fuzz debian-{unit,nodes} containers
-  tarball upgrade vm-power vm-{12,13}-{setups,cards,hosts,joining,managers,year})
+  tarball upgrade vm-power vm-{12,13}-{setups,cards,bond,hosts,joining,managers,year})
 step_seconds_max=3600  # on 2 CPUs with empty caches; split a step that gets near it
 
 # ---- the gate ----
@@ -177,12 +177,14 @@ run_vm() {
 # The first step of a release also builds its packages and image, so it has the shortest scenarios.
 step_vm_12_setups() { run_vm 12 diagnosis no_iommu numa; }
 step_vm_12_cards() { run_vm 12 cards two_ports; }
+step_vm_12_bond() { run_vm 12 bond; }
 step_vm_12_hosts() { run_vm 12 two_hosts; }
 step_vm_12_joining() { run_vm 12 joining; }
 step_vm_12_managers() { run_vm 12 managers; }  # also builds the packages of release 0.5.0
 step_vm_12_year() { run_vm 12 year; }
 step_vm_13_setups() { run_vm 13 diagnosis no_iommu numa; }
 step_vm_13_cards() { run_vm 13 cards two_ports; }
+step_vm_13_bond() { run_vm 13 bond; }
 step_vm_13_hosts() { run_vm 13 two_hosts; }
 step_vm_13_joining() { run_vm 13 joining; }
 step_vm_13_managers() { run_vm 13 managers; }
