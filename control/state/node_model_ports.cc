@@ -75,7 +75,7 @@ std::vector<PortFault> NodeModel::member_faults() const {
     const auto& members = config_.ports[i].members;
     if (!members) continue;
     for (const auto& [name, state] : std::views::zip(*members, report_->ports[i].members)) {
-      if (state == MemberState::kActive) continue;
+      if (state == ringroad::MemberState::kActive) continue;
       faults.push_back(
           {.index = i, .member = cat(name, " ", row_of(state).cause, "; ", row_of(state).fix)});
     }

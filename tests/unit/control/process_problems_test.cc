@@ -326,6 +326,7 @@ TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
 }
 
 TEST(NodeModel, NamesTheMembersOfABondThatAreNotActiveAlsoWhileItIsDown) {
+  using State = ringroad::MemberState;
   const auto report = std::make_unique<NodeReport>();
   report->started = report->ports[0].since = report->time = monotonic_now();
   report->port_count = 1;
@@ -333,23 +334,23 @@ TEST(NodeModel, NamesTheMembersOfABondThatAreNotActiveAlsoWhileItIsDown) {
   config.ports = {{.kind = PortKind::kNic, .device = "bond0", .members = {{"eth0", "eth1"}}}};
   NodeModel model(config, report->time);
   model.on_attached(report->time);
-  const auto verdict_with = [&](MemberState first, MemberState second) {
+  const auto verdict_with = [&](State first, State second) {
     report->ports[0].members = {first, second};
-    report->ports[0].is_up = first == MemberState::kActive;
+    report->ports[0].is_up = first == State::kActive;
     report->time = report->time + seconds(1);
     model.on_reports(*report, host::ApplicationsReport{}, report->time);
     model.tick(report->time);
     return verdict_of(model);
   };
-  EXPECT_TRUE(verdict_with(MemberState::kActive, MemberState::kActive).warnings.empty());
+  EXPECT_TRUE(verdict_with(State::kActive, State::kActive).warnings.empty());
   EXPECT_EQ(model.summary(report->time).problems & kProblemPortDown, 0);
   const std::vector<std::string> no_partner = {
       "node 1: port 0: member eth1 has a link, but the switch sends no LACP packets there; put its "
       "switch port into the aggregation group, with LACP on"};
-  EXPECT_EQ(verdict_with(MemberState::kActive, MemberState::kNoPartner).warnings, no_partner);
+  EXPECT_EQ(verdict_with(State::kActive, State::kNoPartner).warnings, no_partner);
   EXPECT_EQ(verdict_of(model).unready, "");
   EXPECT_NE(model.summary(report->time).problems & kProblemPortDown, 0) << "other nodes learn it";
-  const auto down = verdict_with(MemberState::kNoLink, MemberState::kNoPartner);
+  const auto down = verdict_with(State::kNoLink, State::kNoPartner);
   EXPECT_TRUE(down.unready.starts_with("node 1: its port is down"));
   EXPECT_EQ(std::ranges::count(down.warnings, no_partner.front()), 1);
 }
