@@ -75,6 +75,7 @@ class EthdevPort final : public Port {
   PortQueue& queue(std::uint16_t index) override { return queues_[index]; }
   std::uint32_t service(Nanos now) override;
   bool is_link_up() const override { return link_up_; }
+  MemberStates member_states() const override { return member_states_.load(); }
   MacAddress mac() const override { return options_.mac; }
   const PortCapabilities& capabilities() const override { return capabilities_; }
   PortStatistics statistics() const override;
@@ -160,6 +161,7 @@ class EthdevPort final : public Port {
   std::atomic<std::uint64_t> card_sent_{0};      // by the card's own count
   std::atomic<rte_eth_link> card_link_{};        // see is_link_polled()
   CardReader card_reader_;
+  std::atomic<MemberStates> member_states_{};
   SilenceWatch silence_;
   Nanos stalled_at_, stall_pause_;  // the latest restart for a stall, and the time until another
   // Held by the mender's thread while it uses the device, and by join(). Drivers take one command

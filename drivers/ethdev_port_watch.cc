@@ -88,8 +88,11 @@ PortStatistics EthdevPort::statistics() const {
 // On the mender's thread.
 void EthdevPort::poll_card() {
   if (!options_.is_card || !is_device_running_) return;
+  member_states_.store(device_->member_states(), std::memory_order_relaxed);
   if (is_link_polled()) card_link_.store(ask_for_link(), std::memory_order_relaxed);
-  card_reader_.maybe_read(device_->calls(), std::array{device_->id()}, monotonic_now());
+  std::vector<std::uint16_t> cards;
+  for (const Ethdev* const one : device_->cards()) cards.push_back(one->id());
+  card_reader_.maybe_read(device_->calls(), cards, monotonic_now());
   rte_eth_stats card{};
   if (device_->calls().get_statistics(device_->id(), &card) != 0) return;
   if (card.ipackets > std::exchange(card_received_last_, card.ipackets)) {

@@ -60,9 +60,9 @@ class Finder : ProblemFinder {
       return;
     }
     find_gaps(self);
+    for (const PortFault& fault : local_.port_faults)
+      port_warning(fault.is_silent ? kPortSilent : kPortDown, self, describe(fault, now_), fault);
     if (local_.port_up) {
-      for (const PortFault& fault : local_.port_faults)
-        port_warning(fault.is_silent ? kPortSilent : kPortDown, self, describe(fault, now_), fault);
       for (const CardTrouble& trouble : local_.card_troubles) {
         port_warning(trouble.signal->is_throttling ? kCloudThrottling : kPauseFrames, self,
                      describe(trouble), PortFault{.index = trouble.port, .since = trouble.since});
