@@ -15,6 +15,7 @@
 #include "consensus/lcore/consensus_threads.h"
 #include "dataplane/config/config.h"
 #include "dataplane/process/runtime.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/command_line.h"
 #include "dataplane/system/program.h"
@@ -136,7 +137,7 @@ int run(const NodeConfig& config) {
   restart_without_hugepages(runtime.status());
   if (!runtime.ok()) return fail(kFailed, runtime.status());
   const RuntimePlan& plan = (*runtime)->plan();
-  const std::jthread heap_guard = guard_heap(heap_budget(plan.memory), plan.allowed);
+  const std::jthread heap_guard = guard_heap(heap_budget(plan.memory), plan.cpus.other_cpus);
   auto started = consensus::ConsensusThreads::start(
       config, **runtime, [&](const char* step, std::uint64_t done, std::uint64_t total) {
         manager.extend_start(absl::StrCat(step, ": ", done, " of ", total), monotonic_now());
@@ -153,6 +154,7 @@ int run(const NodeConfig& config) {
             << ", applications at " << config.host.socket << std::endl;
   manager.ready(status_line(config, nullptr));
   std::jthread signals_thread([&signals, &config, &consensus, &manager, raw = runtime->get()] {
+    run_on(raw->plan().cpus.other_cpus);
     serve_signals(signals, config, *raw, consensus.get(), manager);
   });
   (*runtime)->run();

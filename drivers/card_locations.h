@@ -1,10 +1,12 @@
-// The NUMA nodes of a configuration's cards, for the CPU plan. No DPDK, slow path only.
+// The NUMA nodes and speeds of a configuration's cards, for the CPU plan. No DPDK, slow path only.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "dataplane/system/interface_speed.h"
 #include "drivers/card.h"
 #include "hugepages/cpu_plan.h"
 
@@ -20,6 +22,16 @@ inline std::vector<CardLocation> locate_cards(std::span<const PortConfig> ports,
     if (card.numa_node) locations.push_back({card.address, *card.numa_node});
   }
   return locations;
+}
+
+// In bits a second; 0 if it is not known.
+inline std::uint64_t line_rate_of(const PortConfig& port, const std::string& root = "") {
+  if (port.kind != PortKind::kNic) return interface_speed(port.interface, root);
+  if (port.speed_mbps) return *port.speed_mbps * std::uint64_t{1'000'000};
+  const auto card = find_card(port.device, root);
+  if (!card.ok()) return 0;
+  const std::uint64_t speed = card_speed(*card, root);
+  return speed != 0 ? speed : card_speed_max(*card, root);
 }
 
 }  // namespace ringroad

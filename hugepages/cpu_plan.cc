@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad {
@@ -20,6 +21,33 @@ bool is_loop(CpuRole role) { return role == CpuRole::kIo || role == CpuRole::kCo
 
 CoreKind wanted_kind(CpuRole role) {
   return is_loop(role) ? CoreKind::kPerformance : CoreKind::kEfficiency;
+}
+
+// The key that keeps loops of this role from sleeping; null for a role that sleeps.
+const char* polling_key(const CpuConfig& config, CpuRole role) {
+  if (role == CpuRole::kIo && config.idle_of_io() == IdlePolicy::kPoll) {
+    return config.io_idle ? "/cpu/io_idle" : "/cpu/idle";
+  }
+  if (role == CpuRole::kConsensus && config.idle_of_consensus() == IdlePolicy::kPoll) {
+    return config.consensus_idle ? "/cpu/consensus_idle" : "/cpu/idle";
+  }
+  return nullptr;
+}
+
+bool polls(const CpuConfig& config, CpuRole role) { return polling_key(config, role) != nullptr; }
+
+// Once the io loops are pinned, so is every role. Consensus may be pinned alone.
+bool is_pinned(const CpuConfig& config, CpuRole role) {
+  if (polls(config, CpuRole::kIo) || !config.io.empty()) return true;
+  return role == CpuRole::kConsensus && (config.consensus || polls(config, role));
+}
+
+// Those of `allowed` that the io loops may get without being named.
+std::vector<std::uint32_t> cpus_for_io(const Topology& topology,
+                                       std::span<const std::uint32_t> allowed,
+                                       const CpuConfig& config) {
+  if (polls(config, CpuRole::kIo)) return {allowed.begin(), allowed.end()};
+  return avoiding(allowed, topology.isolated);
 }
 
 // The first card's NUMA node, if a CPU there is allowed.
@@ -36,11 +64,12 @@ std::optional<std::uint32_t> usable_card_node(const Topology& topology,
 
 class Planner {
  public:
-  Planner(const Topology& topology, std::span<const std::uint32_t> allowed,
+  Planner(const Topology& topology, std::span<const std::uint32_t> allowed, const CpuConfig& config,
           std::span<const CardLocation> cards)
       : topology_(topology),
+        config_(config),
         allowed_(allowed.begin(), allowed.end()),
-        card_node_(usable_card_node(topology, allowed, cards)) {
+        card_node_(usable_card_node(topology, cpus_for_io(topology, allowed, config), cards)) {
     for (const Cpu& cpu : topology.cpus) {
       if (allowed_.contains(cpu.id)) candidates_.push_back(&cpu);
     }
@@ -55,7 +84,7 @@ class Planner {
     if (cpu == nullptr) {
       return absl::InvalidArgumentError(
           absl::StrCat(pointer, ": ", id, " is not a CPU of this machine, which has ",
-                       list_cpus(topology_.cpus), "; choose one of ", list_candidates()));
+                       ranges_text(topology_.ids()), "; choose one of ", list_candidates()));
     }
     if (!allowed_.contains(id)) {
       return absl::InvalidArgumentError(absl::StrCat(
@@ -81,7 +110,7 @@ class Planner {
 
  private:
   // Lower is better; the first that differs decides. See the rules in the header.
-  using Cost = std::array<std::uint32_t, 8>;
+  using Cost = std::array<std::uint32_t, 10>;
   Cost cost_of(CpuRole role, const Cpu& cpu) const {
     std::uint32_t io_here = 0, here = 0, on_core = 0;
     for (const Placement& p : placements_) {
@@ -89,11 +118,14 @@ class Planner {
       io_here += p.cpu == cpu.id && p.role == CpuRole::kIo ? 1 : 0;
       on_core += topology_.find(p.cpu)->core == cpu.core ? 1 : 0;
     }
-    return {here == 0 ? 0U : 1U + io_here,
+    const bool is_isolated = std::ranges::binary_search(topology_.isolated, cpu.id);
+    return {is_isolated && !polls(config_, role) ? 1U : 0U,
+            here == 0 ? 0U : 1U + io_here,
             here,
             role == CpuRole::kIo && card_node_ && cpu.numa_node != card_node_ ? 1U : 0U,
             cpu.kind == wanted_kind(role) ? 0U : 1U,
             on_core,
+            is_isolated ? 0U : 1U,
             cpu.numa_node == home_node_ ? 0U : 1U,
             is_loop(role) ? housekeeping(cpu) : 0U,
             cpu.id};
@@ -107,8 +139,9 @@ class Planner {
   }
 
   void place(CpuRole role, std::uint32_t index, const Cpu& cpu) {
-    placements_.push_back({role, index, cpu.id, cpu.numa_node});
-    if (role == CpuRole::kIo && !home_node_) home_node_ = cpu.numa_node;
+    placements_.push_back(
+        {role, index, cpu.id, cpu.numa_node, polls(config_, role), is_pinned(config_, role)});
+    if (role == CpuRole::kIo && index == 0) home_node_ = cpu.numa_node;
   }
 
   // The node with the most allowed physical P-cores; the lowest-numbered of equals.
@@ -124,12 +157,6 @@ class Planner {
         ->first;
   }
 
-  static std::string list_cpus(const std::vector<Cpu>& cpus) {
-    std::vector<std::uint32_t> ids;
-    ids.reserve(cpus.size());
-    for (const Cpu& cpu : cpus) ids.push_back(cpu.id);
-    return ranges_text(ids);
-  }
   std::string list_candidates() const {
     std::vector<std::uint32_t> ids;
     for (const Cpu* cpu : candidates_) ids.push_back(cpu->id);
@@ -137,6 +164,7 @@ class Planner {
   }
 
   const Topology& topology_;
+  const CpuConfig& config_;
   std::set<std::uint32_t> allowed_;
   const std::optional<std::uint32_t> card_node_;
   std::vector<const Cpu*> candidates_;
@@ -183,31 +211,6 @@ absl::Status place_all(Planner& planner, const CpuConfig& config, const CpuRoles
   return absl::OkStatus();
 }
 
-std::vector<Lcore> gather_lcores(const std::vector<Placement>& placements) {
-  std::vector<Lcore> lcores;
-  for (const Placement& p : placements) {
-    if (!is_loop(p.role)) continue;
-    auto lcore = std::ranges::find(lcores, p.cpu, &Lcore::cpu);
-    if (lcore == lcores.end()) {
-      const auto id = static_cast<std::uint32_t>(lcores.size());
-      lcore = lcores.insert(lcores.end(), Lcore{id, p.cpu, p.numa_node, {}});
-    }
-    lcore->loops.push_back(p);
-  }
-  return lcores;
-}
-
-// The key that keeps loops of this role from sleeping; null for a role that sleeps.
-const char* polling_key(const CpuConfig& config, CpuRole role) {
-  if (role == CpuRole::kIo && config.idle_of_io() == IdlePolicy::kPoll) {
-    return config.io_idle ? "/cpu/io_idle" : "/cpu/idle";
-  }
-  if (role == CpuRole::kConsensus && config.idle_of_consensus() == IdlePolicy::kPoll) {
-    return config.consensus_idle ? "/cpu/consensus_idle" : "/cpu/idle";
-  }
-  return nullptr;
-}
-
 // Names every CPU with several roles, and warns of loops that would starve one another.
 void note_sharing(const Topology& topology, const CpuConfig& config, CpuPlan& plan) {
   std::map<std::uint32_t, std::vector<std::string>> names_by_cpu;
@@ -228,6 +231,7 @@ void note_sharing(const Topology& topology, const CpuConfig& config, CpuPlan& pl
                                        names.size() == 2 ? " share it" : " all share it"));
     if (const auto polling = polling_keys.find(cpu); polling != polling_keys.end()) {
       const char* key = polling->second;
+      plan.starved.push_back(plan.shared.back());
       plan.warnings.push_back(absl::StrCat(
           "CPU ", cpu, ": ", key, " is \"poll\" and ", join_and(names), " share it: a loop that ",
           "never sleeps starves the others; set ", key, " to \"adaptive\", or give each its CPU"));
@@ -263,8 +267,41 @@ void note_distant_loops(const Topology& topology, CpuPlan& plan) {
                               ranges_text(near)));
 }
 
-}  // namespace
+std::vector<std::uint32_t> floating_cpus(const Topology& topology,
+                                         std::span<const std::uint32_t> allowed,
+                                         const CpuPlan& plan) {
+  const auto loops =
+      static_cast<std::size_t>(std::ranges::count_if(plan.placements, [&](const Placement& p) {
+        return is_loop(p.role) && std::ranges::binary_search(allowed, p.cpu);
+      }));
+  const std::uint32_t home = plan.placements.front().numa_node;
+  std::vector<std::uint32_t> performance, near, all(allowed.begin(), allowed.end());
+  for (const std::uint32_t id : all) {
+    const Cpu* const cpu = topology.find(id);
+    if (cpu == nullptr || cpu->numa_node != home) continue;
+    near.push_back(id);
+    if (cpu->kind == CoreKind::kPerformance) performance.push_back(id);
+  }
+  if (near.empty()) return all;
+  if (!performance.empty() && performance.size() >= loops) return performance;
+  // Consensus shares a CPU before an io loop may leave its card's NUMA node.
+  const bool stays =
+      !plan.cards.empty() && std::ranges::all_of(plan.placements, [&](const auto& p) {
+        return p.role != CpuRole::kIo || p.numa_node == plan.cards.front().numa_node;
+      });
+  return near.size() >= loops || stays ? near : all;
+}
 
+std::vector<std::uint32_t> polling_cpus(const CpuPlan& plan) {
+  std::set<std::uint32_t> cpus;
+  for (const Placement& p : plan.placements) {
+    if (p.polls) cpus.insert(p.cpu);
+  }
+  return {cpus.begin(), cpus.end()};
+}
+
+// The line rate that one io lcore keeps up with in one direction, for messages of 1 KB at MTU
+// 1,500. The manual's page on sizing derives the values.
 std::uint64_t io_lcore_bits_per_s(const SecurityConfig& security, CipherInstructions cpu) {
   constexpr std::uint64_t kGigabit = 1'000'000'000;
   if (!security.tls_enabled) return 13 * kGigabit;
@@ -289,10 +326,38 @@ std::uint32_t suggest_io_lcores(const Topology& topology, std::span<const std::u
       std::clamp<std::uint64_t>(wanted, 1, std::min<std::uint64_t>(most, kIoLcoresMax)));
 }
 
+}  // namespace
+
+std::vector<std::uint32_t> cpus_for_node(const Topology& topology,
+                                         std::span<const std::uint32_t> mask,
+                                         std::span<const std::uint32_t> cpuset) {
+  const bool is_inherited = std::ranges::equal(mask, avoiding(cpuset, topology.isolated));
+  const auto cpus = is_inherited ? cpuset : mask;
+  return {cpus.begin(), cpus.end()};
+}
+
+std::vector<std::uint32_t> cpus_for_node(const Topology& topology,
+                                         std::span<const std::uint32_t> mask) {
+  if (topology.isolated.empty()) return {mask.begin(), mask.end()};
+  return cpus_for_node(topology, mask, obtainable_cpus(topology.ids()));
+}
+
+CpuConfig with_io_lcores(const NodeConfig& config, const Topology& topology,
+                         std::span<const std::uint32_t> allowed, std::uint64_t bits_per_s,
+                         CipherInstructions cpu, std::span<const CardLocation> cards) {
+  CpuConfig chosen = config.cpu;
+  if (config.dataplane.io_lcores == LcoreCount{} && chosen.io.empty() && chosen.io_lcores == 1) {
+    chosen.io_lcores =
+        suggest_io_lcores(topology, cpus_for_io(topology, allowed, chosen), bits_per_s,
+                          io_lcore_bits_per_s(config.security, cpu), cards);
+  }
+  return chosen;
+}
+
 absl::StatusOr<CpuPlan> plan_cpus(const Topology& topology, std::span<const std::uint32_t> allowed,
                                   const CpuConfig& config, const CpuRoles& roles,
                                   std::span<const CardLocation> cards) {
-  Planner planner(topology, allowed, cards);
+  Planner planner(topology, allowed, config, cards);
   if (!planner.has_candidates()) {
     return absl::InvalidArgumentError(
         "/cpu: this process is allowed no CPU of this machine; widen its affinity mask (taskset, "
@@ -303,38 +368,32 @@ absl::StatusOr<CpuPlan> plan_cpus(const Topology& topology, std::span<const std:
 
   CpuPlan plan;
   plan.placements = planner.take_placements();
-  plan.lcores = gather_lcores(plan.placements);
   for (const CardLocation& card : cards) {
     // EAL takes memory only on NUMA nodes that have a CPU.
     const bool has_cpu = std::ranges::count(topology.cpus, card.numa_node, &Cpu::numa_node) != 0;
     if (topology.numa_nodes > 1 && has_cpu) plan.cards.push_back(card);
   }
+  const std::vector<std::uint32_t> ordinary = avoiding(allowed, topology.isolated);
+  plan.floating_cpus = floating_cpus(topology, ordinary, plan);
+  plan.other_cpus = avoiding(ordinary, polling_cpus(plan));
   note_sharing(topology, config, plan);
   note_distant_loops(topology, plan);
   return plan;
 }
 
-std::vector<std::uint32_t> floating_cpus(const Topology& topology,
-                                         std::span<const std::uint32_t> allowed,
-                                         const CpuPlan& plan) {
-  const auto loops = static_cast<std::size_t>(
-      std::ranges::count_if(plan.placements, [](const Placement& p) { return is_loop(p.role); }));
-  const std::uint32_t home = plan.placements.front().numa_node;
-  std::vector<std::uint32_t> performance, near, all(allowed.begin(), allowed.end());
-  std::ranges::sort(all);
-  for (const std::uint32_t id : all) {
-    const Cpu* const cpu = topology.find(id);
-    if (cpu == nullptr || cpu->numa_node != home) continue;
-    near.push_back(id);
-    if (cpu->kind == CoreKind::kPerformance) performance.push_back(id);
+std::vector<std::uint32_t> CpuPlan::cpus_of(CpuRole role, std::uint32_t index) const {
+  for (const Placement& p : placements) {
+    if (p.role == role && p.index == index && p.is_pinned) return {p.cpu};
   }
-  if (performance.size() >= loops) return performance;
-  // Consensus shares a CPU before an io loop may leave its card's NUMA node.
-  const bool stays =
-      !plan.cards.empty() && std::ranges::all_of(plan.placements, [&](const auto& p) {
-        return p.role != CpuRole::kIo || p.numa_node == plan.cards.front().numa_node;
-      });
-  return near.size() >= loops || stays ? near : all;
+  return is_loop(role) ? floating_cpus : other_cpus;
+}
+
+std::vector<std::uint32_t> cpus_to_isolate(const CpuPlan& plan) {
+  std::vector<std::uint32_t> cpus = polling_cpus(plan);
+  std::erase_if(cpus, [&](std::uint32_t cpu) {
+    return cpu == 0 || std::ranges::count(plan.placements, cpu, &Placement::cpu) > 1;
+  });
+  return cpus;
 }
 
 std::string placement_name(const Placement& placement) {
@@ -359,7 +418,8 @@ std::string describe(const CpuPlan& plan, const Topology& topology) {
     if (cpu != nullptr) {
       absl::StrAppend(&text, "  (core ", cpu->core, cpu->thread > 0 ? ", SMT sibling" : "",
                       ", package ", cpu->package, ", NUMA node ", cpu->numa_node,
-                      cpu->kind == CoreKind::kEfficiency ? ", E-core)" : ")");
+                      cpu->kind == CoreKind::kEfficiency ? ", E-core" : "",
+                      std::ranges::binary_search(topology.isolated, p.cpu) ? ", isolated)" : ")");
     }
     text += '\n';
   }

@@ -41,12 +41,6 @@ namespace {
 
 // "0@3,1@5": lcore 0 on CPU 3, lcore 1 on CPU 5. Lcores are numbered apart from CPUs because EAL
 // knows no lcore beyond 127, and machines have more CPUs.
-std::string lcore_map(const CpuPlan& cpus) {
-  return absl::StrJoin(cpus.lcores, ",", [](std::string* out, const Lcore& lcore) {
-    absl::StrAppend(out, lcore.id, "@", lcore.cpu);
-  });
-}
-
 bool mentions(std::span<const std::string> words, absl::string_view driver) {
   return std::ranges::any_of(
       words, [&](const std::string& word) { return absl::StrContains(word, driver); });
@@ -189,7 +183,9 @@ std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mo
   const auto append = [&](std::initializer_list<std::string> option) {
     if (!names_option(eal_extra, *option.begin())) arguments.insert(arguments.end(), option);
   };
-  append({"--lcores", lcore_map(cpus)});
+  // Other loops have threads of their own. For each further lcore, EAL would park a thread on that
+  // CPU, and keep its interrupt thread off it, even if that leaves only the polling lcore 0.
+  append({"--lcores", absl::StrCat("0@", cpus.placements.front().cpu)});
   append({"--main-lcore", "0"});
   if (cards.empty()) append({"--no-pci"});
   std::vector<std::string> allowed;
@@ -247,9 +243,9 @@ void restart_without_hugepages(const absl::Status& failure) {
   execv(program.c_str(), argv_of(words).data());
 }
 
-absl::StatusOr<std::unique_ptr<Eal>> Eal::start(std::span<const std::string> arguments) {
-  const auto cpus = allowed_cpus();
-  if (!cpus.ok()) return cpus.status();
+absl::StatusOr<std::unique_ptr<Eal>> Eal::start(std::span<const std::string> arguments,
+                                                std::span<const std::uint32_t> other_cpus) {
+  auto affinity = std::make_unique<ScopedAffinity>(other_cpus);
   const TemporaryFolder folder;  // for EAL's runtime files
   if (folder.path().empty()) {
     return absl::ErrnoToStatus(errno,
@@ -268,12 +264,9 @@ absl::StatusOr<std::unique_ptr<Eal>> Eal::start(std::span<const std::string> arg
         "\n", absl::StripAsciiWhitespace(log), lacks_pages ? kRefusedPagesFix : mend_of(log)));
   }
   std::fputs(log.c_str(), stderr);  // warnings
-  return std::unique_ptr<Eal>(new Eal(*cpus));
+  return std::unique_ptr<Eal>(new Eal(std::move(affinity)));
 }
 
-Eal::~Eal() {
-  rte_eal_cleanup();
-  run_on(cpus_before_);
-}
+Eal::~Eal() { rte_eal_cleanup(); }
 
 }  // namespace ringroad

@@ -10,10 +10,12 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "dataplane/config/config.h"
+#include "dataplane/system/affinity.h"
 #include "hugepages/cpu_plan.h"
 #include "hugepages/memory.h"
 
@@ -48,7 +50,9 @@ class Eal {
  public:
   // Starts EAL; the calling thread becomes lcore 0 and is pinned to its CPU. An error carries what
   // EAL itself logged. Takes about 0.15 s, 0.1 s of which EAL sleeps to measure the TSC.
-  static absl::StatusOr<std::unique_ptr<Eal>> start(std::span<const std::string> arguments);
+  // The threads of EAL and its drivers run on `other_cpus`, by default the caller's.
+  static absl::StatusOr<std::unique_ptr<Eal>> start(std::span<const std::string> arguments,
+                                                    std::span<const std::uint32_t> other_cpus = {});
 
   // Cleans EAL up; ports, pools and rings must be gone. The calling thread, the one that started
   // it, gets its affinity back.
@@ -57,9 +61,9 @@ class Eal {
   Eal& operator=(const Eal&) = delete;
 
  private:
-  explicit Eal(const std::vector<std::uint32_t>& cpus_before) : cpus_before_(cpus_before) {}
+  explicit Eal(std::unique_ptr<ScopedAffinity> affinity) : affinity_(std::move(affinity)) {}
 
-  const std::vector<std::uint32_t> cpus_before_;
+  const std::unique_ptr<ScopedAffinity> affinity_;
 };
 
 }  // namespace ringroad

@@ -12,6 +12,7 @@
 #include <mutex>
 #include <utility>
 
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/clock.h"
 #include "hugepages/eal.h"
 #include "hugepages/heap.h"

@@ -7,7 +7,6 @@
 #include "hugepages/topology.h"
 
 #include <hwloc.h>
-#include <sched.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -20,6 +19,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "dataplane/base/freed.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad {
@@ -27,7 +27,6 @@ namespace {
 
 using HwlocTopology = std::unique_ptr<hwloc_topology, Freed<hwloc_topology_destroy>>;
 using Bitmap = std::unique_ptr<hwloc_bitmap_s, Freed<hwloc_bitmap_free>>;
-using CpuSet = std::unique_ptr<cpu_set_t, Freed<[](cpu_set_t* set) { CPU_FREE(set); }>>;
 
 // One of hwloc's kinds of CPU.
 struct CpuKind {
@@ -149,6 +148,13 @@ const Cpu* Topology::find(std::uint32_t cpu) const {
   return it != cpus.end() && it->id == cpu ? &*it : nullptr;
 }
 
+std::vector<std::uint32_t> Topology::ids() const {
+  std::vector<std::uint32_t> ids;
+  ids.reserve(cpus.size());
+  for (const Cpu& cpu : cpus) ids.push_back(cpu.id);
+  return ids;
+}
+
 absl::StatusOr<Topology> read_topology(const std::string& root) {
   constexpr char kVariable[] = "HWLOC_FSROOT";  // hwloc takes another root in no other way
   const bool elsewhere = !root.empty() && root != "/";
@@ -165,6 +171,7 @@ absl::StatusOr<Topology> read_topology(const std::string& root) {
         return hwloc_topology_set_flags(t, HWLOC_TOPOLOGY_FLAG_INCLUDE_DISALLOWED);
       });
   if (elsewhere) unsetenv(kVariable);
+  if (topology.ok()) topology->isolated = isolated_cpus(root);
   return topology;
 }
 
@@ -176,34 +183,6 @@ absl::StatusOr<Topology> read_synthetic_topology(const std::string& description)
 
 absl::StatusOr<Topology> read_xml_topology(const std::string& path) {
   return load(path, [&](hwloc_topology_t t) { return hwloc_topology_set_xml(t, path.c_str()); });
-}
-
-absl::StatusOr<std::vector<std::uint32_t>> allowed_cpus() {
-  // Grows until the kernel's mask fits. Its size is fixed at boot, and no call returns it.
-  for (std::size_t capacity = 1'024; capacity <= 1'048'576; capacity *= 2) {
-    const std::size_t bytes = CPU_ALLOC_SIZE(capacity);
-    const CpuSet set(CPU_ALLOC(capacity));
-    if (sched_getaffinity(0, bytes, set.get()) != 0) {
-      if (errno == EINVAL) continue;
-      return absl::ErrnoToStatus(errno, "sched_getaffinity");
-    }
-    std::vector<std::uint32_t> cpus;
-    for (std::size_t cpu = 0; cpu < capacity; ++cpu) {
-      if (CPU_ISSET_S(cpu, bytes, set.get())) cpus.push_back(static_cast<std::uint32_t>(cpu));
-    }
-    return cpus;
-  }
-  return absl::ResourceExhaustedError("the affinity mask has more than 1,048,576 CPUs");
-}
-
-void run_on(std::span<const std::uint32_t> cpus) {
-  if (cpus.empty()) return;
-  const std::size_t capacity = *std::ranges::max_element(cpus) + std::size_t{1};
-  const std::size_t bytes = CPU_ALLOC_SIZE(capacity);
-  const CpuSet set(CPU_ALLOC(capacity));
-  CPU_ZERO_S(bytes, set.get());
-  for (const std::uint32_t cpu : cpus) CPU_SET_S(cpu, bytes, set.get());
-  (void)sched_setaffinity(0, bytes, set.get());
 }
 
 std::string describe(const Topology& topology) {
@@ -218,6 +197,9 @@ std::string describe(const Topology& topology) {
   absl::StrAppend(&text, ", ", plural(topology.cores, "core"), ", ",
                   plural(topology.packages, "package"), ", ",
                   plural(topology.numa_nodes, "NUMA node"));
+  if (!topology.isolated.empty()) {
+    absl::StrAppend(&text, ", isolated CPUs ", ranges_text(topology.isolated));
+  }
   if (topology.l2_bytes > 0) {
     absl::StrAppend(&text, ", L2 ", with_commas(topology.l2_bytes / 1'024), " KB");
   }

@@ -4,11 +4,10 @@
 //
 // CPU numbers are those of the operating system and taskset. Cores and packages have hwloc's
 // logical numbers, which have no gaps. A process's affinity mask is not part of a topology:
-// allowed_cpus().
+// see dataplane/system/affinity.h.
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -31,7 +30,8 @@ struct Cpu {
 };
 
 struct Topology {
-  std::vector<Cpu> cpus;  // ascending ids
+  std::vector<Cpu> cpus;                // ascending ids
+  std::vector<std::uint32_t> isolated;  // by the kernel's option isolcpus; ascending
   std::uint32_t numa_nodes = 1;
   std::uint32_t packages = 1;
   std::uint32_t cores = 0;
@@ -40,6 +40,7 @@ struct Topology {
 
   // The CPU with this number, or null.
   const Cpu* find(std::uint32_t cpu) const;
+  std::vector<std::uint32_t> ids() const;
 };
 
 // The running machine, or the one whose /sys and /proc a test planted under `root`.
@@ -48,12 +49,6 @@ absl::StatusOr<Topology> read_topology(const std::string& root = "");
 absl::StatusOr<Topology> read_synthetic_topology(const std::string& description);
 // A file written by `lstopo --of xml`.
 absl::StatusOr<Topology> read_xml_topology(const std::string& path);
-
-// The CPUs this thread may run on, ascending: its affinity mask, which cgroups narrow.
-absl::StatusOr<std::vector<std::uint32_t>> allowed_cpus();
-// Lets the calling thread run on these CPUs, whichever its parent was pinned to. Best effort: where
-// it is refused the thread stays where it is, which is slower, not wrong.
-void run_on(std::span<const std::uint32_t> cpus);
 
 // One line: "Intel Xeon, 2 CPUs, 2 cores, 1 package, 1 NUMA node, L2 2,048 KB".
 std::string describe(const Topology& topology);

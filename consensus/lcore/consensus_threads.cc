@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/lcore/consensus_lcore.h"
 #include "consensus/lcore/forwarding_lcore.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
 #include "hugepages/disk_interrupts.h"
@@ -50,13 +51,13 @@ absl::StatusOr<std::unique_ptr<ConsensusThreads>> ConsensusThreads::start(
     return threads;
   }
   const RuntimePlan& plan = runtime.plan();
-  auto threads =
-      std::make_unique<ConsensusThreads>(Loop::Options{.idle = config.cpu.idle_of_consensus(),
-                                                       .spin = host::spin_on(plan.loop_cpus.size()),
-                                                       .takes_stand_ins = !has_pollers(config)});
+  auto threads = std::make_unique<ConsensusThreads>(
+      Loop::Options{.idle = config.cpu.idle_of_consensus(),
+                    .spin = host::spin_on(plan.cpus.floating_cpus.size()),
+                    .takes_stand_ins = !has_pollers(config)});
   auto added = threads->add(config, runtime, {}, 0, on_progress);
   if (!added.ok()) return added.status();
-  threads->run(plan.cpus_of(CpuRole::kConsensus));
+  threads->run(plan.cpus.cpus_of(CpuRole::kConsensus));
   return threads;
 }
 
@@ -67,7 +68,7 @@ absl::Status ConsensusThreads::forward_from(const NodeConfig& config, Runtime& r
   forwarding_.node = config.local_node.node_id;
   forwarding_.lcore = *std::move(lcore);
   if (auto status = loop_.add(*forwarding_.lcore); !status.ok()) return status;
-  run(runtime.plan().cpus_of(CpuRole::kBackground));
+  run(runtime.plan().cpus.cpus_of(CpuRole::kBackground));
   return absl::OkStatus();
 }
 
@@ -79,7 +80,7 @@ absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, 
   Member member{.node = config.local_node.node_id, .writer = nullptr, .lcore = nullptr};
   durable::WriterThreadOptions writer;
   writer.flush_interval = microseconds(config.consensus.flush_interval_us);
-  writer.cpus = runtime.plan().cpus_of(CpuRole::kBackground);
+  writer.cpus = runtime.plan().cpus.cpus_of(CpuRole::kBackground);
   // Loops that sleep make room for an ordinary thread. One with real-time priority would drive them
   // off their CPUs at each flush, which halves the writes on a machine with two.
   if (!has_pollers(config)) {
@@ -90,7 +91,7 @@ absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, 
   LcoreConfig lcore_config = consensus::lcore_config(config, runtime.plan().memory.budget.limits);
   lcore_config.replica.on_progress = on_progress;
   lcore_config.log = log;
-  lcore_config.checker_cpus = runtime.plan().cpus_of(CpuRole::kBackground);
+  lcore_config.checker_cpus = runtime.plan().cpus.cpus_of(CpuRole::kBackground);
   auto lcore = ConsensusLcore::create(lcore_config, runtime.lanes(), loop_, *member.writer, seed,
                                       monotonic_now());
   if (!lcore.ok()) return lcore.status();

@@ -14,8 +14,8 @@
 #include "consensus/replica/byzantine_folder.h"
 #include "dataplane/aead/p256.h"
 #include "dataplane/base/check.h"
+#include "dataplane/system/affinity.h"
 #include "hugepages/memory_plan.h"
-#include "hugepages/topology.h"
 
 namespace ringroad::consensus {
 
@@ -32,7 +32,7 @@ constexpr std::uint32_t kSpinAloneUs = 20;
 
 Loop::Options loop_options(IdlePolicy idle, const RuntimePlan& plan,
                            const EmbeddedOptions& embedded) {
-  Loop::Options options{.idle = idle, .spin = host::spin_on(plan.loop_cpus.size())};
+  Loop::Options options{.idle = idle, .spin = host::spin_on(plan.cpus.floating_cpus.size())};
   if (embedded.program != nullptr && options.spin.yields) options.spin.us = kSpinAloneUs;
   options.spin.us = embedded.spin_us.value_or(options.spin.us);
   return options;
@@ -133,10 +133,10 @@ absl::StatusOr<std::unique_ptr<EmbeddedCluster>> EmbeddedCluster::start(
   std::unique_ptr<Eal> eal;
   if (options.starts_eal) {
     if (!plan->lack.ok()) return plan->lack;
-    auto started = Eal::start(plan->eal_arguments);
+    auto started = Eal::start(plan->eal_arguments, plan->cpus.other_cpus);
     if (!started.ok()) return started.status();
     eal = *std::move(started);
-    if (plan->floating) run_on(plan->loop_cpus);
+    if (plan->cpus.floats()) run_on(plan->cpus.floating_cpus);
   }
   std::unique_ptr<EmbeddedCluster> cluster(
       new EmbeddedCluster(options, std::move(configs), *std::move(plan), std::move(eal)));
@@ -149,7 +149,7 @@ absl::StatusOr<std::unique_ptr<EmbeddedCluster>> EmbeddedCluster::start(
   }
   const auto takes_part = [](const Member& member) { return member.lcore != nullptr; };
   if (std::ranges::any_of(cluster->members_, takes_part)) {
-    cluster->consensus_.run(cluster->plan_.cpus_of(CpuRole::kConsensus));
+    cluster->consensus_.run(cluster->plan_.cpus.cpus_of(CpuRole::kConsensus));
   }
   return cluster;
 }

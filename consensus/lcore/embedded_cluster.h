@@ -57,6 +57,7 @@ class EmbeddedCluster {
   void run();
   // That of the io lcore.
   Loop& loop() { return io_; }
+  const RuntimePlan& plan() const { return plan_; }
 
   std::size_t size() const { return members_.size(); }
   // Its messages to the program end without an outcome.

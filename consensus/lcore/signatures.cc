@@ -8,6 +8,7 @@
 #include <bit>
 
 #include "dataplane/base/check.h"
+#include "dataplane/system/affinity.h"
 #include "hugepages/eal.h"
 
 namespace ringroad::consensus {

@@ -3,12 +3,15 @@
 #include <sched.h>
 #include <csignal>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <iostream>
+#include <iterator>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "asio/signal_set.hpp"
@@ -20,6 +23,7 @@
 #include "dataplane/aead/fips.h"
 #include "dataplane/config/config.h"
 #include "dataplane/system/advice.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/command_line.h"
 #include "dataplane/system/secret_memory.h"
 #include "dataplane/system/spare_descriptor.h"
@@ -60,14 +64,20 @@ class Signals {
 // The dataplane plans it into what is shared, and pins its own loops elsewhere while it can. On a
 // hybrid processor the efficient cores are enough for this process, as far as it may use them.
 absl::Status take_cpu(const std::optional<std::uint32_t>& wanted) {
+  if (!wanted) {
+    const auto mask = allowed_cpus();
+    if (!mask.ok()) return mask.status();
+    const std::vector<std::uint32_t> ordinary = avoiding(*mask, isolated_cpus());
+    std::vector<std::uint32_t> efficient;
+    std::ranges::set_intersection(ordinary, efficient_cpus(), std::back_inserter(efficient));
+    const std::vector<std::uint32_t>& cpus = efficient.empty() ? ordinary : efficient;
+    if (cpus != *mask) run_on(cpus);
+    return absl::OkStatus();
+  }
   cpu_set_t cpus;
   CPU_ZERO(&cpus);
-  if (wanted) {
-    CPU_SET(*wanted, &cpus);
-  } else {
-    for (const std::uint32_t cpu : efficient_cpus()) CPU_SET(cpu, &cpus);
-  }
-  if (sched_setaffinity(0, sizeof cpus, &cpus) == 0 || !wanted) return absl::OkStatus();
+  CPU_SET(*wanted, &cpus);
+  if (sched_setaffinity(0, sizeof cpus, &cpus) == 0) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(
       "/cpu/control: ", *wanted, ": this process cannot run there: ", std::strerror(errno),
       "; fix: one of those that taskset -cp $$ prints"));

@@ -16,6 +16,7 @@
 #include "dataplane/client/signals_blocked.h"
 #include "dataplane/loop/loop_loan.h"
 #include "dataplane/loop/send_series.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/loop_clock.h"
 
@@ -167,6 +168,7 @@ absl::Status EmbeddedNode::run(const NodeConfig& config, bool is_held) {
 }
 
 void EmbeddedNode::supervise(consensus::ConsensusThreads* consensus) {
+  run_on(runtime_->plan().cpus.other_cpus);
   const std::future<void> stopping = stopping_.get_future();
   if (consensus != nullptr) {
     do {

@@ -25,6 +25,7 @@
 #include "dataplane/node/node_wire.h"
 #include "dataplane/process/control_endpoint.h"
 #include "dataplane/process/node_changes.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/file_descriptor.h"
 #include "dataplane/system/random_seed.h"
@@ -114,6 +115,7 @@ struct Runtime::Impl {
                   static_cast<std::uint16_t>(queues),
                   has_other ? WithoutCard::kWait : WithoutCard::kFail, config.endpoints_of(index));
     if (!made.ok()) return made.status();
+    const ScopedAffinity for_its_threads(plan.cpus.other_cpus);
     if (auto status = (*made)->start(); !status.ok()) return status;
     return made;
   }
@@ -174,7 +176,7 @@ struct Runtime::Impl {
 
   void make_loops(const NodeConfig& config) {
     const Loop::Options options{.idle = config.cpu.idle_of_io(),
-                                .spin = host::spin_on(plan.loop_cpus.size())};
+                                .spin = host::spin_on(plan.cpus.floating_cpus.size())};
     for (std::uint32_t i = 0; i < io_lcores; ++i) {
       own_loops.push_back(std::make_unique<Loop>(options));
       loops.push_back(own_loops.back().get());
@@ -184,7 +186,7 @@ struct Runtime::Impl {
   void run_lcores(const Prepare& prepare) {
     for (std::uint32_t i = 1; i < io_lcores; ++i) {
       lcore_threads.emplace_back([this, i, prepare] {
-        run_on(plan.cpus_of(CpuRole::kIo, i));
+        run_on(plan.cpus.cpus_of(CpuRole::kIo, i));
         pthread_setname_np(pthread_self(), absl::StrCat("rr-io-", i).c_str());
         // For a cache of packet buffers; without one it is slower, not wrong.
         const bool is_registered = rte_thread_register() == 0;
@@ -225,7 +227,7 @@ struct Runtime::Impl {
     started = monotonic_now();
     if (auto status = allow_changes(); !status.ok()) return status;
     if (shared != nullptr) return absl::OkStatus();
-    if (plan.floating) run_on(plan.loop_cpus);
+    if (plan.cpus.floats()) run_on(plan.cpus.floating_cpus);
     return join_loops();
   }
 
@@ -265,7 +267,7 @@ struct Runtime::Impl {
   void start_slow_thread() {
     if (changes == nullptr) return;
     slow = std::thread([this] {
-      run_on(plan.allowed);
+      run_on(plan.cpus.other_cpus);
       serve();
       stop_loops();
     });
@@ -372,7 +374,7 @@ absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& confi
     near_card.emplace(impl->plan.memory.pools.front().numa_node);
   }
   if (shared == nullptr) {
-    auto eal = Eal::start(impl->plan.eal_arguments);
+    auto eal = Eal::start(impl->plan.eal_arguments, impl->plan.cpus.other_cpus);
     if (!eal.ok()) return eal.status();
     impl->eal = *std::move(eal);
     turn.reset();

@@ -14,7 +14,7 @@
 #include "dataplane/aead/libraries.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/system/advice.h"
-#include "dataplane/system/interface_speed.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/secret_memory.h"
 #include "dataplane/system/text.h"
 #include "drivers/card.h"
@@ -28,15 +28,6 @@ namespace {
 const char* describe(IdlePolicy idle) {
   return idle == IdlePolicy::kPoll ? "poll: never sleeps; for a dedicated CPU"
                                    : "adaptive: sleeps when idle, until it is woken";
-}
-
-std::uint64_t speed_of(const PortConfig& port) {
-  if (port.kind != PortKind::kNic) return interface_speed(port.interface);
-  if (port.speed_mbps) return *port.speed_mbps * std::uint64_t{1'000'000};
-  const auto card = find_card(port.device);
-  if (!card.ok()) return 0;
-  const std::uint64_t speed = card_speed(*card);
-  return speed != 0 ? speed : card_speed_max(*card);
 }
 
 // Linux tells them only to processes with CAP_SYS_ADMIN (proc_pid_pagemap(5)).
@@ -140,32 +131,23 @@ absl::StatusOr<RuntimePlan> plan_runtime(const NodeConfig& given,
   auto topology = read_topology();
   if (!topology.ok()) return topology.status();
   plan.topology = *std::move(topology);
-  auto allowed = allowed_cpus();
-  if (!allowed.ok()) return allowed.status();
-  plan.allowed = *std::move(allowed);
+  const auto mask = allowed_cpus();
+  if (!mask.ok()) return mask.status();
+  const std::vector<std::uint32_t> allowed = cpus_for_node(plan.topology, *mask);
   const std::vector<CardLocation> cards = locate_cards(config.ports);
-  const bool is_auto = config.dataplane.io_lcores == LcoreCount{} && config.cpu.io.empty();
-  if (is_auto && config.cpu.io_lcores == 1) {
-    config.cpu.io_lcores = suggest_io_lcores(
-        plan.topology, plan.allowed, speed_of(config.ports.front()),
-        io_lcore_bits_per_s(config.security, {.has_aes = has_aes(),
-                                              .has_vaes = __builtin_cpu_supports("vaes") != 0}),
-        cards);
-  }
+  config.cpu = with_io_lcores(
+      config, plan.topology, allowed, line_rate_of(config.ports.front()),
+      {.has_aes = has_aes(), .has_vaes = __builtin_cpu_supports("vaes") != 0}, cards);
   // Nodes that share a process share its one io lcore.
   if (!others.empty()) config.cpu.io_lcores = 1;
   const auto takes_part = [](const NodeConfig& node) { return !node.consensus.directory.empty(); };
   const bool has_consensus = takes_part(config) || std::ranges::any_of(others, takes_part);
   auto cpus =
-      plan_cpus(plan.topology, plan.allowed, config.cpu,
+      plan_cpus(plan.topology, allowed, config.cpu,
                 {.consensus = has_consensus, .control = true, .background = has_consensus}, cards);
   if (!cpus.ok()) return cpus.status();
   plan.cpus = *std::move(cpus);
   count_lanes(config, plan);
-  plan.floating = config.cpu.idle_of_io() == IdlePolicy::kAdaptive && config.cpu.io.empty();
-  plan.loop_cpus = floating_cpus(plan.topology, plan.allowed, plan.cpus);
-  plan.pins_consensus = has_consensus && (config.cpu.consensus.has_value() ||
-                                          config.cpu.idle_of_consensus() == IdlePolicy::kPoll);
   auto offer = read_memory_offer();
   if (!offer.ok()) return offer.status();
   plan.machine_bytes = offer->total_bytes / (1 + others.size());
@@ -192,20 +174,12 @@ std::uint32_t RuntimePlan::io_lcores() const {
       std::ranges::count(cpus.placements, CpuRole::kIo, &Placement::role));
 }
 
-std::vector<std::uint32_t> RuntimePlan::cpus_of(CpuRole role, std::uint32_t index) const {
-  if (!floating || (pins_consensus && role == CpuRole::kConsensus)) {
-    for (const Placement& placement : cpus.placements) {
-      if (placement.role == role && placement.index == index) return {placement.cpu};
-    }
-  }
-  return role == CpuRole::kIo || role == CpuRole::kConsensus ? loop_cpus : allowed;
-}
-
 std::string describe(const RuntimePlan& plan, const NodeConfig& config) {
   std::string text = absl::StrCat("machine  ", describe(plan.topology), "\n");
-  if (plan.floating) {
-    absl::StrAppend(&text, "CPUs     loops", plan.pins_consensus ? " but consensus" : "",
-                    " float over CPUs ", absl::StrJoin(plan.loop_cpus, ","),
+  if (plan.cpus.floats()) {
+    const bool pins_consensus = std::ranges::any_of(plan.cpus.placements, &Placement::is_pinned);
+    absl::StrAppend(&text, "CPUs     loops", pins_consensus ? " but consensus" : "",
+                    " float over CPUs ", absl::StrJoin(plan.cpus.floating_cpus, ","),
                     ", which they share with every process there, and sleep when idle\n"
                     "         (adaptive); name /cpu/io to pin them, or use \"idle\": \"poll\":\n");
   }

@@ -20,7 +20,6 @@ namespace ringroad {
 
 struct RuntimePlan {
   Topology topology;
-  std::vector<std::uint32_t> allowed;  // CPUs
   CpuPlan cpus;
   std::uint32_t lanes = 1;          // the io lcores that run
   std::uint64_t machine_bytes = 0;  // which a default budget follows
@@ -29,15 +28,7 @@ struct RuntimePlan {
   const Kernels* kernels = nullptr;
   absl::Status lack;  // of memory: Runtime::create() refuses, and there are no EAL arguments
   std::vector<std::string> eal_arguments;
-  // adaptive and no CPU named: loops go where the kernel finds room among these (floating_cpus())
-  bool floating = false;
-  std::vector<std::uint32_t> loop_cpus;
-  // /cpu/consensus names one: that loop stays there, whether the others float or not
-  bool pins_consensus = false;
 
-  // Where that role's thread is to run: its CPU, or several when loops float. `index` counts io
-  // lcores.
-  std::vector<std::uint32_t> cpus_of(CpuRole role, std::uint32_t index = 0) const;
   std::uint32_t io_lcores() const;
 };
 // `others`: nodes that will share its EAL and its loop.

@@ -1,7 +1,8 @@
 # What programs need of the system they run on. No DPDK.
 system_lib = static_library('ringroad_system',
-  'advice.cc', 'file.cc', 'loop_clock.cc', 'open_file.cc', 'program.cc', 'quantity.cc', 'seats.cc',
-  'secret_memory.cc', 'text.cc', 'typed_words.cc', 'unix_listener.cc', 'unix_socket.cc',
+  'advice.cc', 'affinity.cc', 'file.cc', 'loop_clock.cc', 'open_file.cc', 'program.cc',
+  'quantity.cc', 'seats.cc', 'secret_memory.cc', 'text.cc', 'typed_words.cc', 'unix_listener.cc',
+  'unix_socket.cc',
   include_directories: root_inc, dependencies: [base_dep, absl_status_dep, absl_time_dep])
 system_dep = declare_dependency(link_with: system_lib, dependencies: [base_dep, absl_status_dep])
 

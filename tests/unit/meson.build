@@ -19,8 +19,8 @@ unit_programs = {
     'dependencies': [loop_dep, kernels_dep, service_notifier_dep],
     'tests': {
       'base': ['base', ['base', 'histogram', 'service_table']],
-      'system': ['system', ['advice', 'file', 'loop_clock', 'prompt_thread', 'secret_memory',
-        'service_notifier', 'text', 'unix_socket']],
+      'system': ['system', ['advice', 'affinity', 'file', 'loop_clock', 'prompt_thread',
+        'secret_memory', 'service_notifier', 'text', 'unix_socket']],
       'kernels': ['kernels', ['crc32c', 'kernels']],
       'net': ['net', ['address', 'group_messages', 'known_headers', 'neighbour_cache', 'checksum',
         'lane_port', 'packet_lane', 'stack_datagrams', 'stack_ipv6', 'stack_outbound', 'stack',

@@ -16,6 +16,7 @@
 #include "consensus/lcore/embedded_cluster.h"
 #include "dataplane/config/config.h"
 #include "dataplane/process/runtime.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/command_line.h"
 #include "dataplane/system/program.h"
 #include "hugepages/eal.h"
@@ -93,6 +94,7 @@ void tell(NodeId node, const std::string& text) {
 }
 
 void watch(const std::stop_token& stop, consensus::EmbeddedCluster& cluster) {
+  run_on(cluster.plan().cpus.other_cpus);
   std::mutex mutex;
   std::condition_variable_any wake;
   std::unique_lock lock(mutex);

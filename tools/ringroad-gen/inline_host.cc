@@ -5,8 +5,8 @@
 #include "dataplane/embedded/embedded_node.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/net/stack.h"
+#include "dataplane/system/affinity.h"
 #include "hugepages/eal.h"
-#include "hugepages/topology.h"
 #include "tools/ringroad-gen/application_driver.h"
 #include "tools/ringroad-gen/node_choice.h"
 
@@ -87,7 +87,7 @@ absl::Status InlineHost::start() {
 
 // This thread polls the node, so it runs where the io lcore would.
 absl::Status InlineHost::run(Role& role) {
-  run_on(runtime_->plan().cpus_of(CpuRole::kIo));
+  run_on(runtime_->plan().cpus.cpus_of(CpuRole::kIo));
   // A peer sends as soon as the link is up.
   if (auto status = program_->bind(role); !status.ok()) return status;
   if (auto status = node_->resume(); !status.ok()) return status;

@@ -14,10 +14,10 @@
 #include "dataplane/base/check.h"
 #include "dataplane/config/config.h"
 #include "dataplane/process/runtime_plan.h"
+#include "dataplane/system/affinity.h"
 #include "dataplane/system/text.h"
 #include "drivers/factory.h"
 #include "hugepages/eal.h"
-#include "hugepages/topology.h"
 #include "tools/ringroad-fabric/fabric.h"
 
 namespace ringroad::fabric {
@@ -113,12 +113,12 @@ absl::StatusOr<Cards> open_cards(const CardsOptions& options) {
   if (!plan.ok()) return plan.status();
   if (!plan->lack.ok()) return plan->lack;
   Cards cards;
-  auto eal = Eal::start(plan->eal_arguments);
+  auto eal = Eal::start(plan->eal_arguments, plan->cpus.other_cpus);
   restart_without_hugepages(eal.status());
   if (!eal.ok()) return eal.status();
   cards.eal = *std::move(eal);
   turn.reset();
-  run_on(plan->cpus_of(CpuRole::kIo));
+  run_on(plan->cpus.cpus_of(CpuRole::kIo));
   auto pool = create_packet_pool("fabric", plan->memory.pools.front());
   if (!pool.ok()) return pool.status();
   cards.pool = *std::move(pool);

@@ -5,6 +5,7 @@
 
 #include <numeric>
 
+#include "dataplane/system/affinity.h"
 #include "tests/source_file.h"
 #include "tests/unit/hugepages/synthetic.h"
 
@@ -32,10 +33,18 @@ Topology flat(std::uint32_t cpus) {
   return synthetic("package:1 numa:1 core:" + std::to_string(cpus) + " pu:1");
 }
 
-std::vector<std::uint32_t> all_of(const Topology& t) {
-  std::vector<std::uint32_t> ids;
-  for (const Cpu& cpu : t.cpus) ids.push_back(cpu.id);
-  return ids;
+Topology isolating(Topology topology, std::vector<std::uint32_t> cpus) {
+  topology.isolated = std::move(cpus);
+  return topology;
+}
+
+// What "auto" stands for.
+std::uint32_t auto_io_lcores(const Topology& topology, std::uint64_t gigabits,
+                             NodeConfig config = {}, CipherInstructions cpu = {.has_vaes = true},
+                             std::span<const CardLocation> cards = {}) {
+  config.dataplane.io_lcores = LcoreCount{};
+  return with_io_lcores(config, topology, topology.ids(), gigabits * 1'000'000'000, cpu, cards)
+      .io_lcores;
 }
 
 // "io 0@1 consensus@2 ...", in the plan's order.
@@ -165,7 +174,7 @@ std::vector<Case> placement_cases() {
 TEST(CpuPlan, PlacesRoles) {
   for (const Case& c : placement_cases()) {
     SCOPED_TRACE(c.name);
-    const auto allowed = c.allowed.empty() ? all_of(c.topology) : c.allowed;
+    const auto allowed = c.allowed.empty() ? c.topology.ids() : c.allowed;
     const auto plan = plan_cpus(c.topology, allowed, c.config, c.roles);
     ASSERT_TRUE(plan.ok()) << plan.status();
     EXPECT_EQ(where(*plan), c.expected);
@@ -176,8 +185,9 @@ TEST(CpuPlan, PlacesRoles) {
 
 TEST(CpuPlan, AutoFollowsTheCpuAndTheCipher) {
   const auto for_25_gigabits = [](const SecurityConfig& security, CipherInstructions cpu) {
-    return suggest_io_lcores(flat(32), all_of(flat(32)), 25'000'000'000,
-                             io_lcore_bits_per_s(security, cpu));
+    NodeConfig config;
+    config.security = security;
+    return auto_io_lcores(flat(32), 25, config, cpu);
   };
   EXPECT_EQ(for_25_gigabits({}, {}), 4u);
   EXPECT_EQ(for_25_gigabits({}, {.has_vaes = true}), 3u);
@@ -187,16 +197,13 @@ TEST(CpuPlan, AutoFollowsTheCpuAndTheCipher) {
 }
 
 TEST(CpuPlan, AutoTakesEnoughIoLcoresForTheLineRateAndLeavesACore) {
-  const auto suggested = [](const Topology& topology, std::uint64_t gigabits) {
-    return suggest_io_lcores(topology, all_of(topology), gigabits * 1'000'000'000, 25'000'000'000);
-  };
-  EXPECT_EQ(suggested(flat(8), 0), 1u) << "the speed is not known";
-  EXPECT_EQ(suggested(flat(8), 10), 1u);
-  EXPECT_EQ(suggested(flat(8), 100), 4u);
-  EXPECT_EQ(suggested(flat(2), 100), 1u);
-  EXPECT_EQ(suggested(flat(1), 100), 1u);
-  EXPECT_EQ(suggested(flat(64), 800), 16u);
-  EXPECT_EQ(suggested(hybrid(), 400), 1u) << "of two P-cores one is left";
+  EXPECT_EQ(auto_io_lcores(flat(8), 0), 1u) << "the speed is not known";
+  EXPECT_EQ(auto_io_lcores(flat(8), 10), 1u);
+  EXPECT_EQ(auto_io_lcores(flat(8), 40), 4u);
+  EXPECT_EQ(auto_io_lcores(flat(2), 100), 1u);
+  EXPECT_EQ(auto_io_lcores(flat(1), 100), 1u);
+  EXPECT_EQ(auto_io_lcores(flat(64), 800), 16u);
+  EXPECT_EQ(auto_io_lcores(hybrid(), 400), 1u) << "of two P-cores one is left";
 }
 
 TEST(CpuPlan, RefusesWhatItCannotDo) {
@@ -233,7 +240,7 @@ TEST(CpuPlan, RefusesWhatItCannotDo) {
 
 TEST(CpuPlan, WarnsOfPollOnASharedCpu) {
   const Topology t = flat(1);
-  const auto plan = plan_cpus(t, all_of(t), {.idle = IdlePolicy::kPoll}, {false, true, false});
+  const auto plan = plan_cpus(t, t.ids(), {.idle = IdlePolicy::kPoll}, {false, true, false});
   ASSERT_TRUE(plan.ok());
   ASSERT_EQ(plan->warnings.size(), 1u);
   EXPECT_EQ(plan->warnings[0],
@@ -244,7 +251,7 @@ TEST(CpuPlan, WarnsOfPollOnASharedCpu) {
 TEST(CpuPlan, WarnsOfTheOnePolicyThatKeepsASharedCpuBusy) {
   const Topology t = flat(1);
   const auto warning = [&](const CpuConfig& config) {
-    const auto plan = plan_cpus(t, all_of(t), config, {true, false, false});
+    const auto plan = plan_cpus(t, t.ids(), config, {true, false, false});
     return plan->warnings.empty() ? "" : plan->warnings[0];
   };
   EXPECT_EQ(warning({.idle = IdlePolicy::kPoll, .io_idle = IdlePolicy::kAdaptive}), "");
@@ -265,24 +272,12 @@ TEST(CpuPlan, WarnsOfLoopsOnOnePhysicalCore) {
             "allow more cores to this process");
 }
 
-TEST(CpuPlan, LoopsOnOneCpuShareAnLcore) {
-  const Topology t = flat(2);
-  const auto plan = plan_cpus(t, all_of(t), {.io = {1, 0, 1}}, {true, true, true});
-  ASSERT_TRUE(plan.ok()) << plan.status();
-  ASSERT_EQ(plan->lcores.size(), 2u);
-  EXPECT_EQ(plan->lcores[0].cpu, 1u) << "lcore 0 runs io 0";
-  ASSERT_EQ(plan->lcores[0].loops.size(), 2u);
-  EXPECT_EQ(placement_name(plan->lcores[0].loops[1]), "io 2");
-  EXPECT_EQ(plan->lcores[1].cpu, 0u);
-  EXPECT_EQ(plan->lcores[1].loops.size(), 2u) << "io 1 and consensus; control is no loop of EAL's";
-}
-
 // Whatever the machine, the mask and the number of loops: every role is placed once, on an allowed
 // CPU, and a CPU is shared only when there are fewer CPUs than roles.
 TEST(CpuPlan, SharesOnlyWhenItMust) {
   const Topology machines[] = {dual_socket(), hybrid(), flat(1), flat(2), flat(5)};
   for (const Topology& t : machines) {
-    const auto everything = all_of(t);
+    const auto everything = t.ids();
     for (std::size_t count = 1; count <= everything.size(); ++count) {
       const std::vector<std::uint32_t> allowed(everything.end() - static_cast<long>(count),
                                                everything.end());
@@ -318,16 +313,16 @@ TEST(CpuPlan, LoopsFloatOverPCoresOfTheirNodeWhileTheseSuffice) {
       {"a CPU on each socket", dual_socket(), {0, 8}, {0, 8}},
   };
   for (const auto& c : cases) {
-    const auto allowed = c.allowed.empty() ? all_of(c.topology) : c.allowed;
+    const auto allowed = c.allowed.empty() ? c.topology.ids() : c.allowed;
     const auto plan = plan_cpus(c.topology, allowed, {});
     ASSERT_TRUE(plan.ok()) << plan.status();
-    EXPECT_EQ(floating_cpus(c.topology, allowed, *plan), c.floats_over) << c.name;
+    EXPECT_EQ(plan->floating_cpus, c.floats_over) << c.name;
   }
 }
 
 TEST(CpuPlan, DescribesEveryPlacement) {
   const Topology t = hybrid();
-  const auto plan = plan_cpus(t, all_of(t), {});
+  const auto plan = plan_cpus(t, t.ids(), {});
   ASSERT_TRUE(plan.ok());
   EXPECT_EQ(describe(*plan, t),
             "io 0        CPU 2  (core 1, package 0, NUMA node 0)\n"
@@ -339,14 +334,13 @@ TEST(CpuPlan, DescribesEveryPlacement) {
 TEST(CpuPlan, AllRolesGoToTheNumaNodeOfTheCard) {
   const Topology t = dual_socket();
   const CardLocation cards[] = {{"0000:af:00.0", 1}};
-  const auto plan = plan_cpus(t, all_of(t), {.io_lcores = 4}, {}, cards);
+  const auto plan = plan_cpus(t, t.ids(), {.io_lcores = 4}, {}, cards);
   ASSERT_TRUE(plan.ok());
   for (const Placement& one : plan->placements) EXPECT_EQ(one.numa_node, 1u) << where(*plan);
-  for (const std::uint32_t cpu : floating_cpus(t, all_of(t), *plan))
-    EXPECT_EQ(t.find(cpu)->numa_node, 1u);
+  for (const std::uint32_t cpu : plan->floating_cpus) EXPECT_EQ(t.find(cpu)->numa_node, 1u);
   EXPECT_TRUE(plan->warnings.empty());
-  EXPECT_EQ(suggest_io_lcores(t, all_of(t), 400'000'000'000, 25'000'000'000, cards), 7u);
-  EXPECT_EQ(plan_cpus(t, all_of(t), {.io_lcores = 9}, {}, cards)->placements[8].numa_node, 1u)
+  EXPECT_EQ(auto_io_lcores(t, 400, {}, {}, cards), 7u);
+  EXPECT_EQ(plan_cpus(t, t.ids(), {.io_lcores = 9}, {}, cards)->placements[8].numa_node, 1u)
       << "an SMT sibling there comes before a free core elsewhere";
 }
 
@@ -356,9 +350,114 @@ TEST(CpuPlan, WarnsOfIoLoopsThatCannotBeAtTheirCard) {
   const std::vector<std::string> warnings = {
       "0000:af:00.0 is on NUMA node 1, but not io 0 (CPU 1): packets cross between nodes; run the "
       "io lcores on CPUs 8-15,24-31"};
-  EXPECT_EQ(plan_cpus(t, all_of(t), {.io = {1, 9}}, {}, cards)->warnings, warnings);
+  EXPECT_EQ(plan_cpus(t, t.ids(), {.io = {1, 9}}, {}, cards)->warnings, warnings);
   EXPECT_EQ(plan_cpus(t, std::vector<std::uint32_t>{1, 2, 3, 4}, {}, {}, cards)->warnings,
             warnings);
+}
+
+using Cpus = std::vector<std::uint32_t>;
+
+TEST(CpuPlan, IsolatedCpusAreAddedToTheKernelsMaskButNotToTheUsers) {
+  const Topology t = isolating(flat(6), {3, 4});
+  const struct {
+    const char* name;
+    Cpus mask, cpuset, allowed;
+  } cases[] = {
+      {"as inherited", {0, 1, 2, 5}, t.ids(), t.ids()},
+      {"as inherited, in a cpuset", {1, 2}, {1, 2, 3}, {1, 2, 3}},
+      {"a cpuset without isolated CPUs", {1, 2}, {1, 2}, {1, 2}},
+      {"a container starts with its whole cpuset", {2, 3}, {2, 3}, {2, 3}},
+      {"taskset to some ordinary CPUs", {0, 1}, t.ids(), {0, 1}},
+      {"taskset to isolated CPUs", {4}, t.ids(), {4}},
+      {"taskset leaves one isolated CPU out", {0, 1, 2, 4, 5}, t.ids(), {0, 1, 2, 4, 5}},
+  };
+  for (const auto& c : cases) EXPECT_EQ(cpus_for_node(t, c.mask, c.cpuset), c.allowed) << c.name;
+}
+
+TEST(CpuPlan, OnlyPollingLoopsAndNamedRolesGetIsolatedCpus) {
+  constexpr IdlePolicy kPoll = IdlePolicy::kPoll;
+  const struct {
+    Topology topology;
+    CpuConfig config;
+    const char* expected;
+    Cpus other_cpus;
+  } cases[] = {
+      {isolating(flat(6), {4, 5}),
+       {.idle = kPoll},
+       "io 0@4, consensus@1, control@0, log writer@2",
+       {0, 1, 2, 3}},
+      {isolating(flat(4), {1, 2, 3}),
+       {.idle = kPoll},
+       "io 0@1, consensus@0, control@0, log writer@0",
+       {0}},
+      {isolating(flat(4), {2, 3}),
+       {.idle = kPoll, .consensus_idle = kPoll},
+       "io 0@2, consensus@3, control@0, log writer@1",
+       {0, 1}},
+      {isolating(flat(4), {3}),
+       {.idle = kPoll, .io_lcores = 2},
+       "io 0@3, io 1@1, consensus@2, control@0, log writer@0",
+       {0, 2}},
+      {isolating(flat(4), {1, 2}), {}, "io 0@3, consensus@0, control@0, log writer@0", {0, 3}},
+      {isolating(flat(4), {2, 3}),
+       {.io = {2}, .control = 3},
+       "io 0@2, consensus@1, control@3, log writer@0",
+       {0, 1}},
+      {isolating(dual_socket(), {12}),
+       {.idle = kPoll},
+       "io 0@12, consensus@8, control@9, log writer@10",
+       avoiding(dual_socket().ids(), Cpus{12})},
+  };
+  for (const auto& c : cases) {
+    const auto plan = plan_cpus(c.topology, c.topology.ids(), c.config);
+    ASSERT_TRUE(plan.ok()) << plan.status();
+    EXPECT_EQ(where(*plan), c.expected);
+    EXPECT_EQ(plan->other_cpus, c.other_cpus) << c.expected;
+    EXPECT_EQ(plan->warnings, std::vector<std::string>{}) << c.expected;
+  }
+}
+
+TEST(CpuPlan, TheCardsNumaNodeAndAWholeCoreComeBeforeIsolation) {
+  const Topology t = isolating(dual_socket(), {2, 18});
+  const CpuConfig config{.idle = IdlePolicy::kPoll, .io_lcores = 2};
+  const CardLocation cards[] = {{"0000:af:00.0", 1}};
+  EXPECT_EQ(where(*plan_cpus(t, t.ids(), config, {false, false, false})), "io 0@2, io 1@1");
+  EXPECT_EQ(where(*plan_cpus(t, t.ids(), config, {false, false, false}, cards)), "io 0@8, io 1@9");
+}
+
+TEST(CpuPlan, ThreadsThatAreNotPinnedStayOffIsolatedCpus) {
+  const Topology t = isolating(flat(4), {2, 3});
+  const auto plan = plan_cpus(t, t.ids(), {.consensus_idle = IdlePolicy::kPoll});
+  EXPECT_TRUE(plan->floats());
+  EXPECT_EQ(plan->cpus_of(CpuRole::kIo), (Cpus{0, 1}));
+  EXPECT_EQ(plan->cpus_of(CpuRole::kBackground), (Cpus{0, 1}));
+  EXPECT_EQ(plan->cpus_of(CpuRole::kConsensus), Cpus{2});
+  EXPECT_EQ(plan_cpus(t, Cpus{2, 3}, {})->cpus_of(CpuRole::kIo), (Cpus{2, 3})) << "it has no other";
+}
+
+TEST(CpuPlan, AutoCountsIsolatedCpusOnlyForLoopsThatPoll) {
+  const Topology t = isolating(flat(8), {3, 4, 5, 6, 7});
+  NodeConfig config;
+  EXPECT_EQ(auto_io_lcores(t, 100, config), 2u);
+  config.cpu.idle = IdlePolicy::kPoll;
+  EXPECT_EQ(auto_io_lcores(t, 100, config), 7u);
+}
+
+TEST(CpuPlan, AfterIsolatingWhatItAdvisesItAdvisesTheSame) {
+  for (const Topology& before : {dual_socket(), hybrid(), flat(1), flat(2), flat(5)}) {
+    for (std::uint32_t io = 1; io <= kIoLcoresMax; ++io) {
+      SCOPED_TRACE(describe(before) + ", io lcores: " + std::to_string(io));
+      const CpuConfig config{.idle = IdlePolicy::kPoll, .io_lcores = io};
+      const Cpus advised = cpus_to_isolate(*plan_cpus(before, before.ids(), config));
+      if (io < before.cores) EXPECT_EQ(advised.size(), io);
+      EXPECT_FALSE(std::ranges::contains(advised, 0u));
+      const Topology after = isolating(before, advised);
+      const Cpus inherited = avoiding(after.ids(), advised);
+      const auto plan = plan_cpus(after, cpus_for_node(after, inherited, after.ids()), config);
+      ASSERT_TRUE(plan.ok()) << plan.status();
+      EXPECT_EQ(cpus_to_isolate(*plan), advised);
+    }
+  }
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <rte_lcore.h>
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
+#include <sched.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,7 +28,7 @@ namespace {
 
 CpuPlan two_lcores() {
   CpuPlan plan;
-  plan.lcores = {{0, 5, 1, {}}, {1, 200, 0, {}}};
+  plan.placements = {{CpuRole::kIo, 0, 5, 1}, {CpuRole::kIo, 1, 200, 0}};
   return plan;
 }
 
@@ -38,13 +39,13 @@ std::string printed(MemoryMode mode, std::vector<MemoryDemand> demands,
 
 TEST(EalArguments, NoHuge) {
   EXPECT_EQ(printed(MemoryMode::kNone, {{0, 64u << 20}, {1, 32u << 20}}),
-            "--lcores 0@5,1@200 --main-lcore 0 --no-pci --no-telemetry --iova-mode va "
+            "--lcores 0@5 --main-lcore 0 --no-pci --no-telemetry --iova-mode va "
             "--log-level warning --log-level lib.eal:error --no-huge --no-shconf -m 96");
 }
 
 TEST(EalArguments, HugeNamesEachNode) {
   EXPECT_EQ(printed(MemoryMode::kHuge, {{1, 512u << 20}}),
-            "--lcores 0@5,1@200 --main-lcore 0 --no-pci --no-telemetry --iova-mode va "
+            "--lcores 0@5 --main-lcore 0 --no-pci --no-telemetry --iova-mode va "
             "--log-level warning --log-level lib.eal:error --in-memory --socket-mem 0,512");
 }
 
@@ -247,13 +248,37 @@ TEST(Eal, LcoresFollowThePlanAndNothingIsLeftBehind) {
       if (!expect(eal.ok(), eal.ok() ? "" : std::string(eal.status().message()))) return false;
       good &= expect(rte_lcore_id() == 0, "the caller is lcore 0");
       good &= expect(allowed_cpus()->size() == 1, "and pinned");
-      good &= expect(rte_lcore_count() == (before->size() > 1 ? 2u : 1u),
-                     "io and consensus each have a CPU, when there are two");
+      good &= expect(rte_lcore_count() == 1, "EAL parks no threads");
       good &= expect(std::getenv("RUNTIME_DIRECTORY") == nullptr, "the environment is as before");
     }
     return good && expect(*allowed_cpus() == *before, "the affinity mask is given back");
   });
   EXPECT_TRUE(std::filesystem::is_empty(folder.path())) << "EAL's runtime directory is gone";
+}
+
+// The machine is taken to have two CPUs, of which lcore 0 polls on the second.
+TEST(Eal, ItsOwnThreadsStayOffTheCpuOfAPollingLoop) {
+  const std::vector<std::uint32_t> allowed = *allowed_cpus();
+  if (allowed.size() < 2) GTEST_SKIP() << "it takes two CPUs";
+  in_child([&] {
+    const auto plan =
+        plan_cpus(*read_topology(), allowed, {.idle = IdlePolicy::kPoll, .io = {allowed[1]}});
+    const MemoryDemand demands[] = {{0, 16u << 20}};
+    const auto eal = Eal::start(derive_eal_arguments(*plan, MemoryMode::kNone, demands, {}),
+                                std::span(allowed).first(1));
+    if (!expect(eal.ok(), "EAL starts")) return false;
+    int threads = 0;
+    bool good = true;
+    for (const auto& folder : std::filesystem::directory_iterator("/proc/self/task")) {
+      const pid_t thread = std::stoi(folder.path().filename());
+      cpu_set_t cpus;
+      if (sched_getaffinity(thread, sizeof cpus, &cpus) != 0) continue;
+      ++threads;
+      good &= expect(CPU_COUNT(&cpus) == 1 && CPU_ISSET(allowed[thread == getpid() ? 1 : 0], &cpus),
+                     "only lcore 0 is on the polling CPU");
+    }
+    return good && expect(threads > 1, "EAL has an interrupt thread");
+  });
 }
 
 TEST(Eal, AFailureCarriesEalsOwnWords) {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "dataplane/system/affinity.h"
 #include "tests/source_file.h"
 #include "tests/unit/hugepages/synthetic.h"
 

@@ -2,11 +2,13 @@
 // themselves. Each loop has its own CPU only if the configuration names CPUs or sets `poll`.
 // Otherwise loops may use all CPUs of the process, and the checks look at all of them.
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "dataplane/system/affinity.h"
 #include "tools/ringroad/doctor/checks.h"
 
 namespace ringroad::cli {
@@ -27,6 +29,10 @@ std::vector<std::uint32_t> looked_at(const Machine& machine) {
 
 std::string cpus_text(const std::vector<std::uint32_t>& cpus) {
   return cat(cpus.size() == 1 ? "CPU " : "CPUs ", absl::StrJoin(cpus, ","));
+}
+
+const char* is_or_are(const std::vector<std::uint32_t>& cpus) {
+  return cpus.size() == 1 ? " is" : " are";
 }
 
 bool is_poll(const Machine& machine) {
@@ -65,18 +71,15 @@ void check_cpu_plan(const Machine& machine, Findings& findings) {
   }
   const CpuPlan& plan = *machine.plan();
   const auto pinned = machine.pinned_io_cpus();
-  if (pinned.empty()) {
-    const auto cpus = floating_cpus(*machine.topology(), machine.allowed_cpus(), plan);
-    return findings.ok("loops float over ", cpus_text(cpus));
-  }
+  if (plan.floats()) return findings.ok("loops float over ", cpus_text(plan.floating_cpus));
   const std::set<std::uint32_t> distinct(pinned.begin(), pinned.end());
   if (is_poll(machine) && distinct.size() < pinned.size()) {
     return findings.warning(cat(pinned.size(), " io loops share ", plural(distinct.size(), "CPU"),
                                 " and never sleep: they starve each other"),
                             "set /cpu/idle to \"adaptive\"");
   }
-  if (is_poll(machine) && !plan.shared.empty()) {
-    return findings.warning(cat(plan.shared.front(), ", and io never sleeps there"),
+  if (is_poll(machine) && !plan.starved.empty()) {
+    return findings.warning(cat(plan.starved.front(), ", and io never sleeps there"),
                             "set /cpu/idle to \"adaptive\", or give the node another CPU");
   }
   findings.ok("io on ", cpus_text(pinned));
@@ -103,28 +106,37 @@ void check_governor(const Machine& machine, Findings& findings) {
 }
 
 void check_isolated_cpus(const Machine& machine, Findings& findings) {
-  const auto isolated = parse_cpu_list(machine.read(cat(kCpuFolder, "/isolated")).value_or(""));
-  if (!is_poll(machine)) {
+  using Cpus = std::vector<std::uint32_t>;
+  const Cpus isolated = isolated_cpus(machine.real(""));
+  const Cpus wanted = machine.plan() ? cpus_to_isolate(*machine.plan()) : Cpus{};
+  if (wanted.empty()) {
     return findings.ok(
-        isolated.empty()
-            ? "no CPU is isolated; only \"idle\": \"poll\" gains from it"
-            : cat(cpus_text(isolated), isolated.size() == 1 ? " is" : " are", " isolated"));
+        isolated.empty() ? "no CPU is" : cat(cpus_text(isolated), is_or_are(isolated)),
+        " isolated; only \"idle\": \"poll\" gains from it, on a CPU of its own");
   }
-  const auto tickless = parse_cpu_list(machine.read(cat(kCpuFolder, "/nohz_full")).value_or(""));
-  std::vector<std::uint32_t> exposed;
-  for (const std::uint32_t cpu : machine.pinned_io_cpus()) {
-    const auto has = [cpu](const std::vector<std::uint32_t>& list) {
-      return std::find(list.begin(), list.end(), cpu) != list.end();
-    };
-    if (!has(isolated) || !has(tickless)) exposed.push_back(cpu);
+  // A kernel that cannot stop its tick does not have the file.
+  const auto nohz_full = machine.read(cat(kCpuFolder, "/nohz_full"));
+  const Cpus tickless = nohz_full ? parse_cpu_list(*nohz_full) : Cpus{};
+  Cpus exposed = wanted;
+  std::erase_if(exposed, [&](std::uint32_t cpu) {
+    return std::ranges::contains(isolated, cpu) &&
+           (!nohz_full || std::ranges::contains(tickless, cpu));
+  });
+  if (exposed.empty()) {
+    return findings.ok("the polling CPUs are isolated", nohz_full ? " and without a tick" : "");
   }
-  if (exposed.empty()) return findings.ok("the polling CPUs are isolated and without a tick");
-  const std::string list = absl::StrJoin(machine.pinned_io_cpus(), ",");
-  findings.warning(cat(cpus_text(exposed), exposed.size() == 1 ? " polls" : " poll",
-                       " and the kernel schedules others there, or ticks"),
-                   cat("add \"isolcpus=", list, " nohz_full=", list, " rcu_nocbs=", list,
-                       "\" to GRUB_CMDLINE_LINUX in /etc/default/grub, then: sudo update-grub, and "
-                       "restart"));
+  // Other programs may rely on the CPUs that these options name already.
+  const auto with_wanted = [&](const Cpus& present) {
+    Cpus all;
+    std::ranges::set_union(present, wanted, std::back_inserter(all));
+    return ranges_text(all);
+  };
+  findings.warning(
+      cat(cpus_text(exposed), exposed.size() == 1 ? " polls" : " poll",
+          " and the kernel schedules others there, or ticks"),
+      cat("set \"isolcpus=", with_wanted(isolated), " nohz_full=", with_wanted(tickless),
+          "\" in GRUB_CMDLINE_LINUX of /etc/default/grub, then: sudo update-grub, and "
+          "reboot"));
 }
 
 void check_smt_siblings(const Machine& machine, Findings& findings) {

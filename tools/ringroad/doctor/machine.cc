@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <set>
 
 #include "absl/strings/str_join.h"
 #include "dataplane/base/limits.h"
@@ -35,19 +36,42 @@ Machine::Machine(const Examination& examination)
     break;
   }
   if (auto topology = read_topology(root_); topology.ok()) topology_ = *std::move(topology);
-  for (const std::string& line : read_lines("/proc/self/status")) {
-    if (line.starts_with("Cpus_allowed_list:")) allowed_ = parse_cpu_list(split_words(line).back());
-  }
-  plan_loops();
+  // A running node may have another mask than this process, as from CPUAffinity= in its unit.
+  plan_loops(cpus_of_dataplane());
+  if (!plan_) plan_loops(mask_in("/proc/self"));
 }
 
-void Machine::plan_loops() {
-  if (!config_ || !topology_ || allowed_.empty()) return;
-  // As the dataplane plans them.
+std::vector<std::uint32_t> Machine::mask_in(const std::string& folder) const {
+  for (const std::string& line : read_lines(folder + "/status")) {
+    if (line.starts_with("Cpus_allowed_list:")) return parse_cpu_list(split_words(line).back());
+  }
+  return {};
+}
+
+std::vector<std::uint32_t> Machine::cpus_of_dataplane() const {
+  const auto process = status_number("/dataplane/process_id");
+  if (!process) return {};
+  const std::string threads = cat("/proc/", *process, "/task/");
+  std::set<std::uint32_t> cpus;
+  for (const std::string& thread : list(threads)) cpus.insert_range(mask_in(threads + thread));
+  return {cpus.begin(), cpus.end()};
+}
+
+void Machine::plan_loops(const std::vector<std::uint32_t>& mask) {
+  allowed_ = mask;
+  plan_fault_.clear();
+  if (!topology_ || mask.empty()) return;
+  allowed_ = is_this_one() ? cpus_for_node(*topology_, mask)
+                           : cpus_for_node(*topology_, mask, topology_->ids());
+  if (!config_) return;
+  const std::vector<CardLocation> cards = locate_cards(config_->ports, root_);
+  const CpuConfig cpu =
+      with_io_lcores(*config_, *topology_, allowed_, line_rate_of(config_->ports.front(), root_),
+                     {.has_aes = has_cpu_flag("aes"), .has_vaes = has_cpu_flag("vaes")}, cards);
   const bool has_consensus = !config_->consensus.directory.empty();
-  auto plan = plan_cpus(*topology_, allowed_, config_->cpu,
-                        {.consensus = has_consensus, .control = true, .background = has_consensus},
-                        locate_cards(config_->ports, root_));
+  auto plan =
+      plan_cpus(*topology_, allowed_, cpu,
+                {.consensus = has_consensus, .control = true, .background = has_consensus}, cards);
   if (plan.ok()) {
     plan_ = *std::move(plan);
   } else {
@@ -197,8 +221,7 @@ bool Machine::is_kept_socket(const std::string& path) const {
 
 std::vector<std::uint32_t> Machine::pinned_io_cpus() const {
   std::vector<std::uint32_t> cpus;
-  if (!plan_ || (config_->cpu.idle_of_io() == IdlePolicy::kAdaptive && config_->cpu.io.empty()))
-    return cpus;
+  if (!plan_ || plan_->floats()) return cpus;
   for (const Placement& placement : plan_->placements) {
     if (placement.role == CpuRole::kIo) cpus.push_back(placement.cpu);
   }

@@ -102,7 +102,11 @@ class Machine {
 
  private:
   const nlohmann::json& status_at(const std::string& pointer) const;  // or null
-  void plan_loops();
+  // The affinity mask of the process or thread in that folder of /proc.
+  std::vector<std::uint32_t> mask_in(const std::string& folder) const;
+  // All CPUs that a thread of the running dataplane may use.
+  std::vector<std::uint32_t> cpus_of_dataplane() const;
+  void plan_loops(const std::vector<std::uint32_t>& mask);
   NodeId node() const;
   control::RestartCommands restart_commands() const;
   std::string name_of_process(const std::string& folder) const;

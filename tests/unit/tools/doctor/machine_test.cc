@@ -117,11 +117,50 @@ TEST_F(Doctor, WantsPollingCpusIsolated) {
   config().cpu.io = {2};
   expect("isolation", kOk, "only \"idle\": \"poll\" gains");
   config().cpu.idle = IdlePolicy::kPoll;
-  expect("isolation", kWarning, "CPU 2 polls", "isolcpus=2 nohz_full=2");
+  plant(std::string(kCpuFolder) + "/nohz_full", "(null)");
+  expect("isolation", kWarning, "CPU 2 polls", "\"isolcpus=2 nohz_full=2\"");
   plant(std::string(kCpuFolder) + "/isolated", "2-3");
-  expect("isolation", kWarning, "CPU 2 polls", "isolcpus=2 nohz_full=2");
+  expect("isolation", kWarning, "CPU 2 polls", "\"isolcpus=2-3 nohz_full=2\"");
   plant(std::string(kCpuFolder) + "/nohz_full", "2-3");
   expect("isolation", kOk, "isolated and without a tick");
+  remove(std::string(kCpuFolder) + "/nohz_full");  // the kernel cannot stop its tick
+  expect("isolation", kOk, "the polling CPUs are isolated");
+}
+
+TEST_F(Doctor, IsContentOnceItsAdviceOnIsolationIsFollowed) {
+  config().cpu.idle = IdlePolicy::kPoll;
+  expect("isolation", kWarning, "CPU 1 polls", "\"isolcpus=1 nohz_full=1\"");
+  plant(std::string(kCpuFolder) + "/isolated", "1");
+  plant("/proc/self/status", "Cpus_allowed_list:\t0,2-7");
+  for (const auto& named : {std::vector<std::uint32_t>{}, {1}}) {
+    config().cpu.io = named;
+    expect("CPU plan", kOk, "io on CPU 1");
+    expect("isolation", kOk, "the polling CPUs are isolated");
+  }
+}
+
+TEST_F(Doctor, AcceptsThatSleepingRolesShareTheOnlyCpuThatIsNotIsolated) {
+  config().cpu.idle = IdlePolicy::kPoll;
+  config().consensus.directory = "/var/lib/ringroad/node-1";
+  plant(std::string(kCpuFolder) + "/isolated", "1-7");
+  plant("/proc/self/status", "Cpus_allowed_list:\t0");
+  expect("CPU plan", kOk, "io on CPU 1");
+}
+
+TEST_F(Doctor, WantsAsManyCpusIsolatedAsAutoStandsFor) {
+  plant_flags(std::string(kHealthyFlags) + " aes");
+  config().cpu.idle = IdlePolicy::kPoll;
+  config().dataplane.io_lcores = LcoreCount{};
+  config().ports = {{.kind = PortKind::kNic, .device = "0000:3b:00.0", .speed_mbps = 20'000}};
+  expect("isolation", kWarning, "CPUs 1,4 poll", "isolcpus=1,4 ");
+}
+
+TEST_F(Doctor, PlansWithTheMaskOfTheRunningDataplane) {
+  config().cpu.idle = IdlePolicy::kPoll;
+  examination_.status = nlohmann::json::parse(R"({"dataplane": {"process_id": 4711}})");
+  plant("/proc/4711/task/4711/status", "Cpus_allowed_list:\t2");
+  plant("/proc/4711/task/4712/status", "Cpus_allowed_list:\t3");
+  expect("isolation", kWarning, "CPU 2 polls", "isolcpus=2 ");
 }
 
 TEST_F(Doctor, WarnsOfLoopsOnOneCoresThreads) {
