@@ -143,7 +143,7 @@ void check_peers(const NodeConfig& config, ConfigFaults& faults) {
   }
 }
 
-// The gateway of the network that `keys` say.
+// The gateway of the network that `keys` say. It may lie outside the prefix, and is on the link.
 void check_gateway(const IpNetwork& network, const NetworkKeys& keys, ConfigFaults& faults) {
   if (!network.gateway) return;
   const std::string text = absl::StrCat("\"", to_string(*network.gateway), "\" is ");
@@ -154,11 +154,6 @@ void check_gateway(const IpNetwork& network, const NetworkKeys& keys, ConfigFaul
     return;
   }
   if (!check_host(network, *network.gateway, keys.gateway, faults)) return;
-  if (!network.contains(*network.gateway) && !network.gateway->is_link_local()) {
-    faults.add(keys.gateway,
-               absl::StrCat(text, "not in this node's network ", network_text(network),
-                            ", so it cannot be reached itself"));
-  }
   if (*network.gateway == network.address) {
     faults.add(keys.gateway,
                absl::StrCat(text, "this node's own ", keys.address + sizeof "/local_node"));

@@ -126,7 +126,9 @@ Inbound Stack::on_arp(Bytes packet, Nanos now) {
   // A request from 0.0.0.0 is a probe (RFC 5227 section 2.1.1): answered, and not learned from.
   const bool is_probe = is_request && sender.value == 0;
   if (!sender_mac.is_unicast()) return drop(DropReason::kArpMalformed);
-  if (!is_probe && (!may_be_host(sender) || !is_on_link(sender))) {
+  // A gateway outside the prefix shows that the link has further hosts. They may ask for us.
+  const bool is_link_wider = config_.gateway && !is_on_link(*config_.gateway);
+  if (!is_probe && !(may_be_host(sender) && (is_on_link(sender) || is_link_wider))) {
     return drop(DropReason::kArpMalformed);
   }
   ++(is_request ? statistics_.arp_requests_received : statistics_.arp_replies_received);

@@ -403,8 +403,6 @@ TEST(ConfigFaults, ValuesThatDoNotFitEachOtherAreNamed) {
        "expected the address of one host\n"
        "n.json: /cluster_nodes/0/endpoints/0/address: \"10.0.1.2\" is not in this node's network "
        "0.0.0.0/24; set /ports/0/gateway, or a shorter /ports/0/prefix_length"},
-      {"/ports/0/gateway", R"("10.0.2.1")",
-       R"(n.json: /ports/0/gateway: "10.0.2.1" is not in this node's network 10.0.1.0/24, so it cannot be reached itself)"},
       {"/ports/0/gateway", R"("10.0.1.1")",
        R"(n.json: /ports/0/gateway: "10.0.1.1" is this node's own bind_address)"},
       {"/ports/0/ring_slots", "1000",
@@ -491,6 +489,7 @@ TEST(ConfigFaults, AddressesOfIpv6AndOfBothFamiliesFitEachOther) {
       {"/local_node/bind_address6", R"("fd00::3")",
        R"(n.json: /local_node/bind_address6: "fd00::3" stands beside the bind_address "fd00::1"; expected an IPv6 address here, and an IPv4 address there)"},
       {"/ports/0/gateway", R"("fe80::1")", "no error"},
+      {"/ports/0/gateway", R"("fd00:0:0:1::1")", "no error"},
       {"/ports/0/gateway", R"("10.0.1.9")",
        R"(n.json: /ports/0/gateway: "10.0.1.9" is an IPv4 address, /local_node/bind_address of IPv6; expected one of the same family)"},
       {"/ports/0/gateway6", R"("fe80::1")",
@@ -500,6 +499,7 @@ TEST(ConfigFaults, AddressesOfIpv6AndOfBothFamiliesFitEachOther) {
   const Fault faults_of_ipv4[] = {
       {"/cluster_nodes/0/endpoints/0/address", R"("fd00::2")",
        R"(n.json: /cluster_nodes/0/endpoints/0/address: "fd00::2" is an IPv6 address, and this node has none; set /local_node/bind_address6)"},
+      {"/ports/0/gateway", R"("10.0.2.1")", "no error"},
       {"/local_node/bind_address6", R"("fd00::1")", "no error"},
       {"/local_node/bind_address6", R"("10.0.1.9")",
        R"(n.json: /local_node/bind_address6: "10.0.1.9" stands beside the bind_address "10.0.1.1"; expected an IPv6 address here, and an IPv4 address there)"},

@@ -324,6 +324,17 @@ TEST(StackIpv6, GoesThroughTheGatewayWhenThePeerIsOffLink) {
   EXPECT_EQ(std::memcmp(&packet[38], kFarIpv6.bytes.data(), 16), 0);
 }
 
+TEST(StackIpv6, ReachesEverybodyThroughAGatewayOutsideThePrefix) {
+  StackConfig alone = ipv6_config();
+  alone.ipv6 = {.address = kOurIpv6, .prefix_length = 128, .gateway = kFarIpv6};
+  Stack stack(alone);
+  auto peer = stack.destination(kPeerIpv6, 8801, 50'001);
+  EXPECT_EQ(stack.route(peer, kStart), Route::kResolving);
+  EXPECT_EQ(take(stack, advertisement_packet(kFarIpv6, kMovedMac)).kind, Inbound::Kind::kHandled);
+  ASSERT_EQ(stack.route(peer, kStart), Route::kReady);
+  EXPECT_EQ(std::memcmp(encapsulated(stack, peer, "").data(), kMovedMac.bytes.data(), 6), 0);
+}
+
 TEST(StackIpv6, HasNoWayToWhatCannotBeReached) {
   StackConfig alone = ipv6_config();
   alone.ipv6.gateway.reset();

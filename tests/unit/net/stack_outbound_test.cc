@@ -144,6 +144,35 @@ TEST(StackOutbound, GoesThroughTheGatewayWhenThePeerIsOffLink) {
   EXPECT_EQ(get16(packet, 30) << 16 | get16(packet, 32), kFar.value);
 }
 
+StackConfig alone_in_its_prefix() {
+  StackConfig config = our_config();
+  config.prefix_length = 32;
+  return config;
+}
+
+TEST(StackOutbound, ReachesEverybodyThroughAGatewayOutsideThePrefix) {
+  Stack stack(alone_in_its_prefix());
+  auto peer = stack.destination(kPeerAddress, 8801, 50'001);
+  EXPECT_EQ(stack.route(peer, kStart), Route::kResolving);
+  EXPECT_EQ(asked_for(stack), kGateway);
+  answer(stack, kGateway);
+  ASSERT_EQ(stack.route(peer, kStart), Route::kReady);
+  const Packet packet = encapsulated(stack, peer, "");
+  EXPECT_EQ(get16(packet, 30) << 16 | get16(packet, 32), kPeerAddress.value);
+}
+
+TEST(StackOutbound, BehindSuchAGatewayItAnswersARouterThatAsksFromAnyAddress) {
+  for (const Ipv4Address router : {kGateway, kFar}) {
+    Stack stack(alone_in_its_prefix());
+    EXPECT_EQ(take(stack, arp_packet({.sender = router})).kind, Inbound::Kind::kHandled);
+    const Packet reply = poll(stack);
+    ASSERT_EQ(reply.size(), 60u);
+    EXPECT_EQ(get16(reply, 20), 2u);
+    EXPECT_EQ(get16(reply, 38) << 16 | get16(reply, 40), router.value);
+    EXPECT_EQ(take(stack, reply_from(kPeerAddress)).reason, DropReason::kArpUnsolicited);
+  }
+}
+
 TEST(StackOutbound, HasNoWayToWhatCannotBeReached) {
   Stack stack(without_gateway());
   for (const std::uint32_t address :
