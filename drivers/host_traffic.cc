@@ -250,9 +250,11 @@ HostTraffic traffic_over(const std::string& name, const std::vector<std::string>
 
   std::vector<RouteRow> defaults = routes;
   std::erase_if(defaults, [](const RouteRow& route) { return route.bits != 0; });
-  std::set<std::string> active = ways_to(AddressBytes(4), defaults), all;
-  if (active.empty()) active = ways_to(AddressBytes(16), defaults);
-  for (const RouteRow& route : defaults) all.insert(route.interface);
+  // A default route with a higher metric carries nothing. DHCP gives one to a cloud's spare cards.
+  const std::set<std::string> of_ipv4 = ways_to(AddressBytes(4), defaults);
+  std::set<std::string> all = ways_to(AddressBytes(16), defaults);
+  const std::set<std::string> active = of_ipv4.empty() ? all : of_ipv4;
+  all.insert_range(of_ipv4);
 
   HostTraffic traffic{.has_ssh = has_caller || std::ranges::any_of(sessions_of_sshd(root), carries),
                       .has_active_default_route = runs_over(active, interfaces, root)};

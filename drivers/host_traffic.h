@@ -27,7 +27,7 @@ HostTraffic host_traffic_of(const std::string& interface, const std::string& roo
 enum class CutOff : std::uint8_t {
   kAny,
   // Only an SSH session, or the active default route. A node uses this, so that it still starts on
-  // a spare card to which DHCP has given a second default route.
+  // a spare card to which a router has announced a default route of IPv6.
   kLockout,
 };
 

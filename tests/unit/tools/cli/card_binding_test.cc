@@ -36,8 +36,9 @@ class CardBindingTest : public ::testing::Test {
                  "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\n" + rows);
   }
   static std::string route(const std::string& interface, const std::string& destination,
-                           const std::string& mask) {
-    return interface + "\t" + destination + "\t00000000\t0001\t0\t0\t0\t" + mask + "\t0\n";
+                           const std::string& mask, const std::string& metric = "0") {
+    return interface + "\t" + destination + "\t00000000\t0001\t0\t0\t" + metric + "\t" + mask +
+           "\t0\n";
   }
   // This process, started by sudo, started by the shell of an SSH session.
   void plant_session(const std::string& client) const {
@@ -91,6 +92,13 @@ TEST_F(CardBindingTest, TheDefaultRouteIsKept) {
       "or --yes-cut-me-off");
   EXPECT_EQ(refusal("eth1"), "");
   EXPECT_TRUE(plan_bind("eth0", true, cards_.root()).ok());
+}
+
+TEST_F(CardBindingTest, ASpareCardMayHaveADefaultRouteWithAHigherMetric) {
+  plant_routes(route("eth0", "00000000", "00000000", "100") +
+               route("eth1", "00000000", "00000000", "200"));
+  EXPECT_THAT(refusal("eth0"), HasSubstr("the default route"));
+  EXPECT_EQ(refusal("eth1"), "");
 }
 
 TEST_F(CardBindingTest, TheDefaultRouteIsFoundUnderWhatLiesOnTheCard) {
