@@ -66,6 +66,9 @@ OPTIONS: dict[str, list[tuple[str, Kind, str]]] = {"init, join, invite, restart"
 ], "init, join": [
     ("--config FILE", A_PATH, "a node's configuration, or a part of one, to override the generated "
      "one; join takes shared settings from the cluster"),
+    ("--io-lcores N", ("auto", *map(str, range(1, 17))), "how many threads move packets: 1 "
+     "(default) to 16, or auto for the card's line rate"),
+    ("--poll", A_FLAG, "those threads never sleep; each needs a CPU of its own"),
 ], "init": [
     ("--nodes-max N", range(2, 65), "how many nodes the cluster may grow to (default: 16)"),
     ("--single-authority", A_FLAG, "only this machine can invite and renew, instead of each voter"),

@@ -47,7 +47,7 @@ def read(options: Options) -> Options:
     if not (isinstance(ports, list) and ports and isinstance(ports[0], dict)) or any(
             not isinstance(document.get(section, {}), dict) for section in (
                 "cluster", "local_node", "discovery", "limits", "security", "consensus", "control",
-                "gateway")):
+                "gateway", "cpu", "dataplane")):
         raise Failed(f"{path}: is not a configuration, or a part of one",
                      "see configuration.md for its sections", code=2)
     if "ports" in document and "--device" in options:

@@ -151,6 +151,15 @@ def _set_options(deployment: Deployment, config: Json, options: Options) -> None
                              "create one there, and name it in /gateway/tls/directory", code=2)
 
 
+def _set_lcores(config: Json, options: Options) -> None:
+    if count := options.get("--io-lcores"):
+        config.setdefault("dataplane", {})["io_lcores"] = count if count == "auto" else int(count)
+        given_config.take(config, "/cpu/io_lcores")
+    if "--poll" in options:
+        config.setdefault("cpu", {})["idle"] = "poll"
+        given_config.take(config, "/cpu/io_idle")
+
+
 def _take_card(deployment: Deployment, card: cards.Card) -> None:
     if not deployment.pages_before:
         deploying.prepare_pages(deployment, CARD_PAGES, RESERVE)
@@ -244,6 +253,7 @@ def create(deployment: Deployment, port: Port, mtu: int, cluster: Json, options:
     if isinstance(listed := config["discovery"]["addresses"], list):
         config["discovery"]["addresses"] = peers + [one for one in listed if one not in peers]
     _set_options(deployment, config, options)
+    _set_lcores(config, options)
     _check_config(deployment, config, bool(options["--config"]))
     _write_config(deployment, config)
     if isinstance(port, cards.Card):

@@ -249,6 +249,15 @@ def test_a_new_machine_gets_the_settings_that_must_agree(scene):
     check_work(a, d)
 
 
+def test_options_choose_the_io_lcores_and_override_a_file(scene):
+    a = Network(scene).add()
+    assert "one of: auto 1 2" in a.run("ringroad-deploy init --io-lcores 17", 2).text()
+    a.run("""echo '{"cpu": {"io_idle": "adaptive", "io_lcores": 3}}' >given.json""")
+    a.run("ringroad-deploy init --config given.json --io-lcores 2 --poll")
+    node = json.loads("".join(a.run("ringroad node show -j").out))
+    assert len(node["loops"]) == 2 and node["idle"] == "poll", node
+
+
 def test_a_byzantine_cluster_needs_a_second_voter_from_the_fifth_machine_on(scene):
     _, a, b, c, d, e = first_and_others(scene, 5, "--byzantine")
     given = {"local_node": {"node_id": 12, "name": "twelve"}, "rights": [{"who": "*"}],
