@@ -1,4 +1,6 @@
 """This machine's IP addresses, and which of them a node takes. It sends no packet."""
+from __future__ import annotations
+
 import contextlib
 import ctypes
 import dataclasses
@@ -28,6 +30,9 @@ class Address:
     ip: str
     prefix_length: int
     interface: str
+
+    def network(self) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
+        return ipaddress.ip_interface(f"{self.ip}/{self.prefix_length}").network
 
     def mtu(self) -> int:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
@@ -80,6 +85,15 @@ def of_machine() -> list[Address]:
     return sorted(found, key=lambda address: ":" in address.ip)
 
 
+def closest(wanted: str, addresses: list[Address]) -> Address | None:
+    """`wanted` is IP or IP/PREFIX. Itself comes first, then its network, then its family."""
+    if wanted:
+        ip = ipaddress.ip_interface(wanted).ip
+        addresses = sorted(addresses, key=lambda one: (
+            one.ip != str(ip), ip not in one.network(), one.network().version != ip.version))
+    return next(iter(addresses), None)
+
+
 def _listed(addresses: list[Address]) -> str:
     return ", ".join(f"{one.ip} ({one.interface})" for one in addresses) or "none"
 
@@ -118,9 +132,8 @@ def default() -> Address:
 def _stable_beside(ip: str) -> Address:
     """On the interface of a temporary address, and in its network if possible."""
     temporary = next(one for one in of_machine() if one.ip == ip)
-    network = ipaddress.ip_interface(f"{ip}/{temporary.prefix_length}").network
     beside = [one for one in _stable() if one.interface == temporary.interface and ":" in one.ip]
-    beside.sort(key=lambda one: ipaddress.ip_address(one.ip) not in network)
+    beside.sort(key=lambda one: ipaddress.ip_address(one.ip) not in temporary.network())
     return beside[0] if beside else named(ip)
 
 

@@ -8,7 +8,7 @@ import os
 import socket
 import subprocess
 
-from local_cluster import addresses, programs
+from local_cluster import addresses, programs, routes
 from local_cluster.command_line import Options
 from local_cluster.console import report, say
 from local_cluster.deployment import Deployment
@@ -22,10 +22,11 @@ class Card:
     port: Json  # for the configuration
     is_bound: bool
     former: addresses.Address | None  # what the kernel has on it
+    former_routes: list[routes.Route]
 
 
 def choose(build: str, options: Options) -> Card:
-    """Changes nothing. Without --address, the node takes over the address of the interface."""
+    """Changes nothing. Without --address, the node takes over the interface's address."""
     name = options["--device"]
     cards = programs.cli(build, "port", "list")["cards"]
     card = next((one for one in cards if name in (one["address"], *one["interfaces"])), None)
@@ -37,8 +38,8 @@ def choose(build: str, options: Options) -> Card:
     if not card["can_bind"]:
         programs.cli(build, "port", "bind", card["address"], "--dry-run")  # says why
     of_kernel = addresses.of_machine()
-    former = next((one for one in of_kernel
-                   if one.interface in card["interfaces"] and not card["is_bound"]), None)
+    former = addresses.closest(options.get("--address", ""), [
+        one for one in of_kernel if one.interface in card["interfaces"] and not card["is_bound"]])
     text = options.get("--address") or (former and f"{former.ip}/{former.prefix_length}")
     if not text:
         raise Failed(f"--device: {name} has no address that the node could take over",
@@ -52,11 +53,13 @@ def choose(build: str, options: Options) -> Card:
     if "/" in text or former:
         port["prefix_length"] = (former.prefix_length if former and "/" not in text
                                  else address.network.prefixlen)
-    if "--gateway" in options:
-        port["gateway"] = options["--gateway"]
+    former_routes = routes.of(former) if former else []
+    is_same_network = former and address.ip in former.network()
+    if gateway := options.get("--gateway") or (is_same_network and routes.gateway(former_routes)):
+        port["gateway"] = gateway
     if "--driver-arguments" in options:
         port["driver_arguments"] = options["--driver-arguments"]
-    return Card(str(address.ip), port, card["is_bound"], former)
+    return Card(str(address.ip), port, card["is_bound"], former, former_routes)
 
 
 def bind(deployment: Deployment, card: Card) -> None:
@@ -67,6 +70,7 @@ def bind(deployment: Deployment, card: Card) -> None:
     if former := card.former:
         deployment.remember("card_address",
                             f"{former.ip}/{former.prefix_length} dev {former.interface}")
+        deployment.remember("card_routes", routes.as_text(card.former_routes))
     deployment.remember("bound_card", True)
     programs.cli(deployment.build, "port", "bind", deployment.card)
     say(f"card     {deployment.card} is bound to DPDK")
@@ -77,7 +81,7 @@ def release(deployment: Deployment) -> None:
         try:
             programs.cli(deployment.build, "port", "unbind", deployment.card)
             say(f"card     {deployment.card} is the kernel's again")
-            _restore_address(deployment.card_address.split())
+            _restore_address(deployment.card_address.split(), deployment.card_routes)
         except Failed as failed:
             report(failed)
         deployment.remember("bound_card", False)
@@ -85,7 +89,7 @@ def release(deployment: Deployment) -> None:
         deployment.remember("card", "")
 
 
-def _restore_address(words: list[str]) -> None:
+def _restore_address(words: list[str], former_routes: str) -> None:
     """For an interface that no network manager looks after."""
     if not words:
         return
@@ -93,3 +97,4 @@ def _restore_address(words: list[str]) -> None:
         until(lambda: words[-1] in dict(socket.if_nameindex()).values(), 30, "the interface")
         for command in (["address", "replace", *words], ["link", "set", words[-1], "up"]):
             subprocess.run(["ip", *command], check=False)
+        routes.restore(former_routes, words[-1])

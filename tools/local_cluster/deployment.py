@@ -78,6 +78,7 @@ class Deployment:
     card: str = ""  # the PCI address of the node's card
     bound_card: bool = False  # by this program
     card_address: str = ""  # "ADDRESS/PREFIX dev INTERFACE", if the kernel had one there
+    card_routes: str = ""  # of that interface, as routes.as_text() writes them
     # The marker does not have the fields below.
     discovers: bool = False  # the configurations name no peer
     backup: str = ""  # the file from which the logs are made
@@ -158,7 +159,7 @@ class Deployment:
             self.fabric = found.get("fabric", "memif")
             self.byzantine = flags[found.get("byzantine", "false")]
             for key in ("pages_before", "pages_after", "authority", "card", "card_address", "data",
-                        "waits_for"):
+                        "card_routes", "waits_for"):
                 setattr(self, key, found.get(key, ""))
             for key in ("made_mount", "bound_card", "is_migrating"):
                 setattr(self, key, flags[found.get(key, "false")])

@@ -169,6 +169,45 @@ def test_no_command_takes_a_shared_card_from_its_caller_without_the_override(sce
     assert not machine.calls()
 
 
+# Gives eth1 an address and routes. Prints the ports that --device would configure, and whether the
+# routes come back.
+TAKEOVER = """\
+import json, subprocess, sys
+sys.path.insert(0, sys.argv[1])
+from local_cluster import cards, routes
+build, address, *commands = sys.argv[2:]
+def ip(*commands):
+    for command in commands:
+        subprocess.run(["ip", *command.split()], check=True)
+ip("address flush eth1", f"address add {address} dev eth1", *commands)
+card = cards.choose(build, {"--device": "eth1"})
+others = [cards.choose(build, {"--device": "eth1", **options}).port.get("gateway")
+          for options in ({"--address": "10.77.0.1/24"}, {"--gateway": "10.2.0.9"})]
+ip("link set eth1 down", "address flush eth1")
+cards._restore_address([address, "dev", "eth1"], routes.as_text(card.former_routes))
+print(json.dumps([card.port["prefix_length"], card.port.get("gateway"), *others,
+                  set(routes.of(card.former)) == set(card.former_routes)]))
+"""
+
+
+def test_a_node_takes_over_the_gateway_and_the_routes_come_back(scene):
+    machine = Machine(scene)
+    machine.link("bin/ip", shutil.which("ip"))
+    for address, gateway, *commands in (
+            ("10.2.0.1/24", None),
+            ("10.2.0.1/32", "10.2.0.254", "route add 10.2.0.254 dev eth1",
+             "route add 10.2.0.0/20 via 10.2.0.254"),
+            ("10.2.0.1/24", "10.2.0.254", "route add 10.9.0.0/16 via 10.2.0.7",
+             "route add default via 10.2.0.254 metric 200"),
+            ("10.2.0.1/24", "10.2.0.254", "route add default via 10.2.0.254 table 10001"),
+            ("fd00::1/128", "fd00::fe", "route add fd00::/48 via fd00::fe dev eth1 onlink")):
+        done = machine.run(sys.executable, "-Bc", TAKEOVER, f"{harness.TREE}/tools", scene.build,
+                           address, *commands)
+        assert done.code == 0, done.tail()
+        assert json.loads(done.out[-1]) == [int(address.split("/")[1]), gateway, None, "10.2.0.9",
+                                            True], (commands, done.out)
+
+
 def test_af_xdp_leaves_the_interface_of_an_ssh_session_alone(scene):
     machine = Machine(scene)
     scene.environment["SSH_CONNECTION"] = SESSION
