@@ -177,13 +177,13 @@ run_vm() {
 # The first step of a release also builds its packages and image, so it has the shortest scenarios.
 step_vm_12_setups() { run_vm 12 diagnosis no_iommu numa; }
 step_vm_12_cards() { run_vm 12 cards two_ports; }
-step_vm_12_hosts() { run_vm 12 two_hosts; }
+step_vm_12_hosts() { run_vm 12 two_hosts cloud isolation; }
 step_vm_12_joining() { run_vm 12 joining; }
 step_vm_12_managers() { run_vm 12 managers; }  # also builds the packages of release 0.5.0
 step_vm_12_year() { run_vm 12 year; }
 step_vm_13_setups() { run_vm 13 diagnosis no_iommu numa; }
 step_vm_13_cards() { run_vm 13 cards two_ports; }
-step_vm_13_hosts() { run_vm 13 two_hosts; }
+step_vm_13_hosts() { run_vm 13 two_hosts cloud isolation; }
 step_vm_13_joining() { run_vm 13 joining; }
 step_vm_13_managers() { run_vm 13 managers; }
 step_vm_13_year() { run_vm 13 year; }

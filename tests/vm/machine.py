@@ -66,13 +66,12 @@ class Guest:
         call("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", rig.image / "disk.img", disk)
         plug_tap(f"ssh{number}", "management")
         call("ip", "address", "replace", "10.99.0.254/24", "dev", "management")
-        ours, theirs = socket.socketpair()
-        command = [
+        self._kernel_options = (f"{KERNEL_OPTIONS} root=/dev/vda rw "
+                                f"systemd.setenv=ADDRESS={self.address}")
+        self._command = [
             *images.qemu(), *BOARD, *(IOMMU + X2APIC if has_iommu else []), "-m", "3G",
             "-serial", f"file:{self.folder}/console.log",
-            "-chardev", f"socket,id=qmp,fd={theirs.fileno()}", "-mon", "qmp,mode=control",
             "-kernel", rig.image / "vmlinuz", "-initrd", rig.image / "initrd.img",
-            "-append", f"{KERNEL_OPTIONS} root=/dev/vda rw systemd.setenv=ADDRESS={self.address}",
             "-drive", f"file={disk},if=none,id=disk,cache=unsafe",
             "-device", "virtio-blk-pci,drive=disk,addr=1",
             "-netdev", f"tap,id=ssh,ifname=ssh{number},script=no,downscript=no",
@@ -80,7 +79,13 @@ class Guest:
             *hardware]
         for slot, card in enumerate(cards, 1):
             card.name, card.mac = f"card{number}-{slot}", f"52:54:00:00:0{number}:{slot:02x}"
-            command += self._add_card(card, slot)
+            self._command += self._add_card(card, slot)
+        self._power_on()
+
+    def _power_on(self, kernel_options=""):
+        ours, theirs = socket.socketpair()
+        command = [*self._command, "-append", f"{self._kernel_options} {kernel_options}",
+                   "-chardev", f"socket,id=qmp,fd={theirs.fileno()}", "-mon", "qmp,mode=control"]
         with theirs, open(self.folder / "qemu.log", "w") as log:
             self.qemu = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                          pass_fds=[theirs.fileno()])
@@ -186,11 +191,18 @@ class Guest:
                     card.address = [part for part in path if part.startswith("0000:")][-1]
         assert all(card.address for card in self.cards), self.cards
 
-    def begin_reboot(self):
-        self.attempt("touch /run/rebooting; systemctl stop ssh; systemctl reboot")
+    def begin_reboot(self, how="reboot"):
+        self.attempt(f"touch /run/rebooting; systemctl stop ssh; systemctl {how}")
         for user in ("root", "tester"):
             subprocess.run(self._ssh(user, "-O", "exit"), capture_output=True, timeout=TIMEOUT)
 
     def reboot(self):
         self.begin_reboot()
+        self.await_boot()
+
+    def boot_again(self, kernel_options):
+        """With further options. The guest has no boot loader, so a new emulator passes them."""
+        self.begin_reboot("poweroff")
+        self.qemu.wait(600)
+        self._power_on(kernel_options)
         self.await_boot()
