@@ -389,10 +389,9 @@ std::vector<std::uint32_t> CpuPlan::cpus_of(CpuRole role, std::uint32_t index) c
 }
 
 std::vector<std::uint32_t> cpus_to_isolate(const CpuPlan& plan) {
+  if (!plan.starved.empty()) return {};
   std::vector<std::uint32_t> cpus = polling_cpus(plan);
-  std::erase_if(cpus, [&](std::uint32_t cpu) {
-    return cpu == 0 || std::ranges::count(plan.placements, cpu, &Placement::cpu) > 1;
-  });
+  std::erase(cpus, 0U);
   return cpus;
 }
 

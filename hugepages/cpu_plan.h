@@ -103,8 +103,8 @@ absl::StatusOr<CpuPlan> plan_cpus(const Topology& topology, std::span<const std:
                                   const CpuConfig& config, const CpuRoles& roles = {},
                                   std::span<const CardLocation> cards = {});
 
-// The CPUs that gain from isolation, ascending: each has a polling loop and no other role. CPU 0
-// stays with the kernel. Once they are isolated, the polling loops are planned there again.
+// The CPUs of polling loops, ascending, without CPU 0, which the kernel keeps. Once they are
+// isolated, these loops are planned there again. None while a polling loop has to share its CPU.
 std::vector<std::uint32_t> cpus_to_isolate(const CpuPlan& plan);
 
 // "io 0", "consensus", "control", "log writer".

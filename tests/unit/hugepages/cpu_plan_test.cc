@@ -449,7 +449,7 @@ TEST(CpuPlan, AfterIsolatingWhatItAdvisesItAdvisesTheSame) {
       SCOPED_TRACE(describe(before) + ", io lcores: " + std::to_string(io));
       const CpuConfig config{.idle = IdlePolicy::kPoll, .io_lcores = io};
       const Cpus advised = cpus_to_isolate(*plan_cpus(before, before.ids(), config));
-      if (io < before.cores) EXPECT_EQ(advised.size(), io);
+      EXPECT_EQ(advised.empty(), io >= before.cpus.size());
       EXPECT_FALSE(std::ranges::contains(advised, 0u));
       const Topology after = isolating(before, advised);
       const Cpus inherited = avoiding(after.ids(), advised);
