@@ -261,9 +261,10 @@ def test_a_full_socket_keeps_its_frames(scene):
 def test_it_links_with_a_node_that_has_a_stack_of_its_own(scene):
     _, hosts = routed_hosts(scene)
     hosts[2].run("ip address flush dev wire")
-    for addresses, gateway in ((ROUTED, "10.77.2.254"), (ROUTED6, "fd77:2::fe")):
-        pair = Pair(scene, addresses, hosts,
-                    ports={2: {"kind": "af_packet", "interface": "wire", "gateway": gateway}})
+    for addresses, bits, gateway in ((ROUTED, 24, "10.77.2.254"), (ROUTED, 32, "10.77.2.254"),
+                                     (ROUTED6, 128, "fd77:2::fe")):
+        pair = Pair(scene, addresses, hosts, ports={2: {
+            "kind": "af_packet", "interface": "wire", "prefix_length": bits, "gateway": gateway}})
         pair.carries("--rate", "2k")
         pair.end()
 

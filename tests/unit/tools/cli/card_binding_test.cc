@@ -179,6 +179,11 @@ TEST_F(CardBindingTest, ANodeMayTakeASecondDefaultRouteAndASparePortOfASharedCar
                route("eth1", everywhere, everywhere));
   plant_session("192.168.7.9");
   EXPECT_FALSE(is_refused("eth0", CutOff::kLockout));
+  EXPECT_FALSE(is_refused("eth0", CutOff::kAny));
+  const std::string zeros(32, '0');
+  cards_.plant("/proc/net/ipv6_route", zeros + " 00 " + zeros + " 00 " + zeros +
+                                           " 00000400 00000001 00000000 00000003 eth0\n");
+  EXPECT_FALSE(is_refused("eth0", CutOff::kLockout));
   EXPECT_TRUE(is_refused("eth0", CutOff::kAny));
 }
 
