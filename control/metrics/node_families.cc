@@ -46,7 +46,7 @@ void add_card_families(const std::vector<CardReading>& cards, FamilyList& famili
                         {"driver", card.driver},
                         {"firmware", card.firmware}});
   }
-  families.counter("dist_card_counter_total",
+  families.counter("dist_card_statistic_total",
                    "The card's own counters, by its driver's names. A counter has no series while "
                    "it is 0.");
   for (const CardReading& card : cards) {

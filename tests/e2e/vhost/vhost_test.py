@@ -71,7 +71,7 @@ def test_a_cards_counters_reach_the_cli_the_metrics_the_archive_and_qualify(
     assert "port 0 card net_virtio_user0 (net_virtio_user): " in cli("port", "show")
     address = json.loads(cli("node", "show", "-j"))["metrics_listen"]
     with urllib.request.urlopen(f"http://{address}/metrics", timeout=60) as reply:
-        assert (b'dist_card_counter_total{node="2",port="0",device="net_virtio_user0",'
+        assert (b'dist_card_statistic_total{node="2",port="0",device="net_virtio_user0",'
                 b'counter="rx_good_packets"}') in reply.read()  # fmt: skip
     cli("support", scene.path("support.tar"))
     with tarfile.open(scene.path("support.tar")) as archive:
