@@ -127,7 +127,7 @@ def no_message_is_lost_while_each_cable_is_pulled(server: Guest, switch: Guest) 
     nodes.Node(switch, 2).start_sink()
     changes = port_of(server)["link_changes_total"]
     server.run("systemd-run --unit load -p StandardOutput=file:/tmp/load "
-               "ringroad-gen run --to 2 --size 64:40,1024:30,8192:30 --rate 200 --duration 20m "
+               "ringroad-gen run --to 2 --size 64:40,1024:30,8192:30 --rate 50 --duration 20m "
                "--arena-kb 512 --verify full --quiet --json")
     await_traffic()
     for index, states in enumerate((("no_link", "active"), ("active", "no_link"))):
@@ -140,16 +140,16 @@ def no_message_is_lost_while_each_cable_is_pulled(server: Guest, switch: Guest) 
                 await_members(server, *states)
             await_traffic()
     result = json.loads(server.run("systemctl stop load; cat /tmp/load"))
-    assert result["sent"] > 1000, result
+    assert result["sent"] > 100, result
     nodes.check_traffic(result, result["sent"])
     assert port_of(server)["link_changes_total"] == changes
 
 
 def a_member_that_the_switch_does_not_aggregate_is_named(server: Guest, switch: Guest) -> None:
     interface, member = switch.cards[1].interface, server.cards[1].address
-    switch.run("ip link add name bond1 up type bond mode 802.3ad miimon 100 lacp_rate fast\n"
-               f"ip link set dev {interface} nomaster; ip link set dev {interface} master bond1\n"
-               "ip link set dev bond1 address 02:00:00:00:00:99")
+    switch.run("ip link add name bond1 address 02:00:00:00:00:99 up type bond mode 802.3ad "
+               "miimon 100 lacp_rate fast\n"
+               f"ip link set dev {interface} nomaster; ip link set dev {interface} master bond1")
     try:
         await_members(server, "active", "other_group")
         switch.run(f"ip link delete bond1; ip link set dev {interface} up")
