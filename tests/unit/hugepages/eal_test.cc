@@ -17,6 +17,7 @@
 #include <filesystem>
 #include <functional>
 
+#include "dataplane/system/affinity.h"
 #include "hugepages/memory.h"
 #include "hugepages/mempool.h"
 #include "hugepages/topology.h"
