@@ -23,6 +23,7 @@
 #include "dataplane/system/spare_descriptor.h"
 #include "dataplane/system/stop_signals.h"
 #include "drivers/factory.h"
+#include "drivers/udp/routes.h"
 #include "hugepages/eal.h"
 #include "hugepages/heap.h"
 #include "hugepages/heap_guard.h"
@@ -193,6 +194,8 @@ int run_command_line(int argc, char** argv) {
   const auto kernels = kernels_for(*config, path);
   if (!kernels.ok()) return fail(kUsage, kernels.status());
   if (check) {
+    if (const auto routes = udp_port::check_separate_routes(*config); !routes.ok())
+      return fail(kFailed, routes);
     std::cout << path << ": ok\n";
     return 0;
   }

@@ -14,12 +14,14 @@ cards_lib = static_library('cards', 'card.cc', 'card_checks.cc', 'kernel_interfa
   override_options: cold_options, dependencies: [system_dep, absl_status_dep])
 cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, absl_status_dep])
 
-# The port over the kernel's UDP sockets.
+# The kernel's UDP sockets and their routes, without DPDK, and the port over them.
+udp_sockets_dep = declare_dependency(link_with: static_library('udp_sockets',
+  'udp/routes.cc', 'udp/socket.cc', dependencies: [base_dep, net_dep, cards_dep]))
 udp_lib = static_library('udp_port',
   'udp/backlog.cc', 'udp/port.cc', 'udp/queue.cc', 'udp/receiver.cc', 'udp/sender.cc',
-  'udp/carrier_watch.cc', 'udp/routes.cc', 'udp/socket.cc',
+  'udp/carrier_watch.cc',
   cpp_args: fast_path_arguments,
-  dependencies: [base_dep, net_dep, cards_dep, dpdk_dep, threads_dep])
+  dependencies: [base_dep, net_dep, cards_dep, udp_sockets_dep, dpdk_dep, threads_dep])
 
 # Ports: memif, sockets and DPDK's ethdevs behind one interface.
 # pkg-config names no bus and no driver.

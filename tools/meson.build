@@ -14,7 +14,8 @@ library_rpath = (get_option('prefix') == '/usr' ? ''
 # The CLI comes early, so that no CPU waits for its large unit at the end of a build.
 subdir('ringroad-log')
 
-cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_text_dep,
+cli_dependencies = [base_dep, net_dep, cards_dep, udp_sockets_dep,
+  config_dep, json_dep, answer_text_dep,
   threads_dep, edit_dep, hugepages_dep, kernels_dep, control_shared_dep, pcap_dep,
   consensus_byzantine_dep, p256_dep, backup_file_dep]
 version_argument = '-DRINGROAD_VERSION="' + meson.project_version() + '"'

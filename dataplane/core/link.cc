@@ -125,7 +125,8 @@ void Link::run_timers(Nanos now) {
   }
   sender_.run_retries(now);
   if (path_.on_time(liveness_.dead_after(), now)) ports_.on_probe(path_.probe_count());
-  if (ports_.on_time(now)) path_.want_ping();  // a trial follows a frame
+  // Trials follow a frame. Without room, a ping that is due would keep probes from leaving.
+  if (ports_.on_time(now) && path_.packets().has_room()) path_.want_ping();
   if (path_.packets().count() == 0 && now >= liveness_.keepalive_time()) {
     // From now on, and not from when it leaves: a port that cannot send is silence like any other.
     path_.want_ping();

@@ -75,6 +75,7 @@ std::size_t Link::write_size_probe(Nanos now, std::span<std::byte> out) {
 // A ping that is never sent again, and whose loss counts for nothing. During a silence it has an
 // acknowledgement too: the peer may be waiting for that of its own trial.
 std::size_t Link::write_trial(Nanos now, std::span<std::byte> out) {
+  if (path_.is_ping_due()) return 0;  // the port has held the probe back, which must go first
   const Change change(*this, false);
   const std::uint64_t number = path_.packets().next_number();
   session_.set_reader(FrameReader::kThisCore);

@@ -144,13 +144,7 @@ struct Runtime::Impl {
 
   absl::Status start_second_port(const NodeConfig& config) {
     if (config.ports.size() < 2 || port == nullptr) return absl::OkStatus();
-    if (config.ports[0].kind == PortKind::kUdp && config.ports[1].kind == PortKind::kUdp) {
-      for (const IpEndpoint& first : config.endpoints_of(0)) {
-        absl::Status status =
-            udp_port::check_separate_routes(first.address, config.endpoints_of(1).front().address);
-        if (!status.ok()) return status;
-      }
-    }
+    if (absl::Status status = udp_port::check_separate_routes(config); !status.ok()) return status;
     auto made = start_port(config, 1, 1);
     if (const std::string& first = port->capabilities().absence; !made.ok() && !first.empty()) {
       return absl::Status(made.status().code(), absl::StrCat(first, "\n", made.status().message()));

@@ -4,6 +4,7 @@
 #include <net/if.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <cstring>
 #include <span>
@@ -48,9 +49,7 @@ unsigned interface_toward(const IpAddress& to, const IpAddress& from) {
   return interface;
 }
 
-}  // namespace
-
-absl::Status check_separate_routes(const IpAddress& first, const IpAddress& second) {
+absl::Status check_pair(const IpAddress& first, const IpAddress& second) {
   const IpNetwork subnet = interface_of(first).network;
   if (!subnet.has_address() || !subnet.contains(second)) return absl::OkStatus();
   // Any neighbour shows it. Of these, one is neither this host nor a broadcast address.
@@ -69,6 +68,17 @@ absl::Status check_separate_routes(const IpAddress& first, const IpAddress& seco
             "by source address (ip rule), or use one udp port on a bond"));
   }
   return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status check_separate_routes(const NodeConfig& config) {
+  absl::Status status;
+  if (std::ranges::count(config.ports, PortKind::kUdp, &PortConfig::kind) < 2) return status;
+  for (const IpEndpoint& first : config.endpoints_of(0)) {
+    status.Update(check_pair(first.address, config.endpoints_of(1).front().address));
+  }
+  return status;
 }
 
 }  // namespace ringroad::udp_port

@@ -2,12 +2,12 @@
 #pragma once
 
 #include "absl/status/status.h"
-#include "dataplane/net/address.h"
+#include "dataplane/config/config.h"
 
 namespace ringroad::udp_port {
 
-// An error, which names the fix, if both addresses are in one subnet and their packets leave by one
-// interface. The second port could then never take over. Addresses on loopback pass.
-absl::Status check_separate_routes(const IpAddress& first, const IpAddress& second);
+// An error, which names the fix, if the node has two udp ports in one subnet whose packets leave
+// this host by one interface. The second could then never take over. Addresses on loopback pass.
+absl::Status check_separate_routes(const NodeConfig& config);
 
 }  // namespace ringroad::udp_port

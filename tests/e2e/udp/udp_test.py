@@ -71,7 +71,8 @@ class Pair:
             self.start(n)
         self.controls = scene.controls(self.configs.values())
         if is_lossy:  # then a node may count as degraded for ten seconds
-            harness.wait(lambda: all(self.link(n)["state"] == "up" for n in addresses), 30, "a link")
+            harness.wait(lambda: all(self.link(n)["state"] == "up" for n in addresses), 30,
+                         "the link")
         else:
             scene.ready(self.configs.values())
 
@@ -289,11 +290,14 @@ def test_two_ports_in_one_subnet_are_refused_unless_each_has_its_own_route(scene
                                       ("ip -6", "fd77::1", "fd77::2", "fd77::/64")):
         config = scene.config(1, (), local_node={"node_id": 1, "bind_address": first},
                               ports=[UDP, {**UDP, "address": second}])
-        refused = scene.run(*programs.node(scene.build, programs.DATAPLANE, config),
-                            prefix=host.prefix)
-        assert refused.code == 1 and f"{second} is in one subnet with {first}" in refused.text(), \
-            refused.tail()
-        host.run(f"{ip} route add {subnet} dev wire2 table 2", f"{ip} rule add from {second} table 2")
+        dataplane = programs.node(scene.build, programs.DATAPLANE, config)
+        for command in (dataplane, [*dataplane, "--check"],
+                        [scene.program(programs.CLI), "doctor", "--config", config]):
+            refused = scene.run(*command, prefix=host.prefix)
+            assert refused.code != 0, refused.tail()
+            assert f"{second} is in one subnet" in " ".join(refused.text().split()), refused.tail()
+        host.run(f"{ip} route add {subnet} dev wire2 table 2",
+                 f"{ip} rule add from {second} table 2")
         scene.dataplane(config, host.prefix).end()
 
 

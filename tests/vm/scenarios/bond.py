@@ -95,7 +95,7 @@ def init_takes_the_bond_with_its_addresses(server: Guest, switch: Guest) -> None
     await_both(server, switch)
     assert port_of(server)["address"] == "10.77.0.1"
     assert "10.77.0.1" not in server.run("ip address")
-    assert f'"ad_partner_mac":"{server.cards[0].mac}"' in switch.run(
+    assert f'"partner_mac":"{server.cards[0].mac}"' in switch.run(
         "ip -json -details link show dev bond0")
 
 
@@ -126,7 +126,7 @@ def no_message_is_lost_while_each_cable_is_pulled(server: Guest, switch: Guest) 
 
     nodes.Node(switch, 2).start_sink()
     changes = port_of(server)["link_changes_total"]
-    server.run("systemd-run --unit load -p StandardOutput=file:/tmp/load "
+    server.run("systemd-run --unit load -p StandardOutput=file:/tmp/load -p StandardError=journal "
                "ringroad-gen run --to 2 --size 64:40,1024:30,8192:30 --rate 50 --duration 20m "
                "--arena-kb 512 --verify full --quiet --json")
     await_traffic()

@@ -2,12 +2,14 @@
 // packets of its MTU pass there. Only this end is looked at; what the peers said of theirs is told
 // where links are (node.cc).
 
+#include "absl/strings/str_split.h"
 #include "dataplane/config/names.h"
 #include "drivers/capture_file.h"
 #include "drivers/card.h"
 #include "drivers/card_checks.h"
 #include "drivers/host_traffic.h"
 #include "drivers/kernel_bond.h"
+#include "drivers/udp/routes.h"
 #include "drivers/udp/socket.h"
 #include "hugepages/bundled_drivers.h"
 #include "tools/ringroad/cards/card_binding.h"
@@ -109,6 +111,11 @@ void check_udp(const Machine& machine, const PortConfig& port, const std::string
                    : is_missing(node.bind_address, "/local_node/bind_address") ||
                          is_missing(node.bind_address6, "/local_node/bind_address6")) {
     return;
+  }
+  if (const auto routes = udp_port::check_separate_routes(*machine.config());
+      port.address && !routes.ok()) {
+    const std::pair<std::string, std::string> parts = absl::StrSplit(routes.message(), "; fix: ");
+    return findings.wrong(parts.first, parts.second);
   }
   constexpr std::uint64_t kWanted = udp_port::kSocketBufferBytes;
   const std::uint64_t most = machine.read_number("/proc/sys/net/core/rmem_max").value_or(kWanted);
