@@ -134,7 +134,7 @@ class BondTest : public PortTest {
     ip->src_addr = rte_cpu_to_be_32(kSource.value);
     ip->dst_addr = rte_cpu_to_be_32(kDestination.value);
     auto* const udp = reinterpret_cast<rte_udp_hdr*>(ip + 1);
-    udp->src_port = rte_cpu_to_be_16(lane_port(lane, kSource, kDestination, kUdpPortDefault));
+    udp->src_port = rte_cpu_to_be_16(lane_port(lane, 0, kSource, kDestination, kUdpPortDefault));
     udp->dst_port = rte_cpu_to_be_16(kUdpPortDefault);
     return made;
   }
