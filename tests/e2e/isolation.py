@@ -22,7 +22,7 @@ PRIVATE_FOLDERS = {"/run": "755", "/var/tmp": "1777", MEMORY_FOLDER: "1777"}
 FOLDERS_WITHOUT_CARDS = {"agents", "consensus", "demo", "discovery", "field", "gateway",
                          "mcp", "python", "sealed", "services", "session", "users"}
 VIRTUAL_DRIVERS = (r"librte_(mempool_ring|bus_(vdev|pci)|"
-                   r"net_(af_packet|null|pcap|ring|tap|vhost|virtio))\.")
+                   r"net_(af_packet|bond|null|pcap|ring|tap|vhost|virtio))\.")
 # Other tests see no free hugepages, so that they do not compete for the machine's.
 FILES_WITH_HUGEPAGES = {"hugepages_test.py", "image_test.py"}
 

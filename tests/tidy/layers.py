@@ -44,7 +44,7 @@ MAY_INCLUDE = {
     "hugepages": SYSTEM + CONFIG,
     "drivers": SYSTEM + CONFIG + ["dataplane/kernels/kernels.h", "dataplane/net", "hugepages"],
     # It steers frames to lcores by their header.
-    "drivers/udp": SYSTEM + ["dataplane/core/frame.h", "dataplane/net", "drivers"],
+    "drivers/udp": SYSTEM + CONFIG + ["dataplane/core/frame.h", "dataplane/net", "drivers"],
     "drivers/memif": SYSTEM + ["dataplane/kernels/kernels.h"],
     # The channel's serving side hands applications to a node as endpoints.
     "dataplane/host": SYSTEM + CONFIG + ["dataplane/core", "dataplane/kernels",
