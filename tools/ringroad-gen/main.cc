@@ -47,7 +47,7 @@ absl::Status check_port(const Options& options, Host& host) {
           " has a null port, which discards all packets: no peer replies, so no link comes up\n"
           "  fix: to measure the send path without a card, connect two nodes by memif ports\n"
           "       to measure the node without its port: ringroad gen run --to ",
-          self.value, "\n       see test-ports.md in the manual"));
+          self.value, "\n       see null-and-tap.md in the manual"));
 }
 
 int run_traffic(const Options& options, Host& host) {

@@ -188,8 +188,8 @@ def test_messages_flow_by_hand_as_it_is_shown(scene):
 
 
 def run_recipe(shell: Shell, section: str, prefix: str = "") -> str:
-    """Runs the script of a section of test-ports.md, and returns what it prints."""
-    with open(os.path.join(TREE, "tools/manual/test-ports.md"), encoding="utf-8") as file:
+    """Runs the script of a section of null-and-tap.md, and returns what it prints."""
+    with open(os.path.join(TREE, "tools/manual/null-and-tap.md"), encoding="utf-8") as file:
         script = file.read().split(f"\n## {section}\n")[1].split("```sh\n")[1].split("```")[0]
     with open(os.path.join(shell.root, "recipe.sh"), "w", encoding="utf-8") as file:
         file.write(script)
