@@ -386,7 +386,7 @@ class Finder : ProblemFinder {
   void port_warning(ProblemKind kind, NodeId node, const std::string& text,
                     std::optional<PortFault> fault = std::nullopt) {
     add(kind, kWarning, kPort, node, kNoNode, text,
-        {at_node("port show", node), at_node("doctor", node)}, kNothing, fault);
+        {at_node("port show", node), at_node("doctor", node)}, kNothing, std::move(fault));
   }
 
   void loses_somewhere(NodeId node) {

@@ -158,7 +158,7 @@ TEST_F(Doctor, WarnsOfTheOnePortThatIsDown) {
 TEST_F(Doctor, OnlyWarnsOfPauseFramesAndThrottling) {
   for (const char* name : {"pause_frames", "cloud_throttling"}) {
     examination_.status = status_with_port_problem(name, 0);
-    expect("port 0", kWarning, name);
+    expect("port 0", kWarning, name, "ringroad app show --node 1");
   }
 }
 
