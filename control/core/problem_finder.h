@@ -34,7 +34,7 @@ class ProblemFinder {
         std::ranges::upper_bound(problems_, severity, std::ranges::greater{}, &Problem::severity);
     return *problems_.insert(
         place, {kind, severity, subject, absl::StrCat("node ", node.value, ": ", text), node, peer,
-                std::move(next), restart, port, node_bit(node)});
+                std::move(next), restart, std::move(port), node_bit(node)});
   }
 
   static std::string at_node(const char* command, NodeId node) {

@@ -64,7 +64,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto bytes = std::as_bytes(input.take_piece());
     gossip.on_message(from, bytes, now);
   }
-  RR_CHECK(table.own().member == MemberState::kAlive && table.own().record.identity.name == "one");
+  RR_CHECK(table.own().member == control::MemberState::kAlive &&
+           table.own().record.identity.name == "one");
   for (const NodeEntry& entry : table.entries()) {
     if (entry.node != kSelf) check_held(entry.node, entry.record);
   }
